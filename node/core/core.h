@@ -87,6 +87,7 @@ struct core_options {
     unsigned hello_timeout_ms;       /* a connection that has not said hello by then is closed; default 5000 */
     unsigned digest_every_entries;   /* the state's digest is taken at multiples of this index; default 1024 */
     enum core_check check_invariants; /* of the state machine's whole state; default CORE_CHECK_SAMPLED */
+    bool tls;                        /* the node takes TLS connections; without them, everybody may do everything */
 };
 
 /* Fill in the defaults named above. */
@@ -107,6 +108,11 @@ void core_replica_read_ready(struct core *core, uint64_t read_id, bool ok);
 
 /* @param name  the peer's address, for logs; copied. */
 void core_connection_opened(struct core *core, struct local_time now, uint64_t connection, const char *name);
+/* The connection uses TLS. Before its first frame.
+ * @param names  of the client's verified certificate, as "uri:… dns:…"; "" if it showed none. Copied. */
+void core_connection_secured(struct core *core, uint64_t connection, const char *names);
+/* The node itself made the connection, for its monitoring: it may read status and metrics without an identity. */
+void core_connection_monitors(struct core *core, uint64_t connection);
 void core_connection_closed(struct core *core, uint64_t connection);
 /* One frame's body (after proto_frame_take()), the connection's first being hello. Gathers only; decides in core_turn(),
  * except that hello, ping and refusals may be answered at once.

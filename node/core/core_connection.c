@@ -3,6 +3,8 @@
 #include "node/core/core_connection.h"
 
 #include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
 
 #include "node/core/admission.h"
 #include "node/core/core_state.h"
@@ -111,6 +113,21 @@ void core_connection_opened(struct core *core, struct local_time now, uint64_t i
     link_last(connections, connection);
 }
 
+void core_connection_secured(struct core *core, uint64_t id, const char *names)
+{
+    struct core_connection *connection = core_connection_find(core, id);
+    LOCKSTEP_ASSERT(connection != NULL && !connection->greeted && connection->certificate_names == NULL);
+    connection->certificate_names = strdup(names);
+    LOCKSTEP_ASSERT(connection->certificate_names != NULL);
+}
+
+void core_connection_monitors(struct core *core, uint64_t id)
+{
+    struct core_connection *connection = core_connection_find(core, id);
+    LOCKSTEP_ASSERT(connection != NULL);
+    connection->monitors = true;
+}
+
 static void forget_requests(struct core *core, struct core_connection *connection)
 {
     while (connection->requests_first != NULL) {
@@ -154,6 +171,7 @@ void core_connection_closed(struct core *core, uint64_t id)
     core_connection_greeted(core, connection);
     unlink_all(&core->connections, connection);
     core_table_remove(&core->connections.table, &connection->node);
+    free(connection->certificate_names);
     fsm_pool_give(&core->connections.pool, connection);
 }
 

@@ -35,6 +35,8 @@ struct core_connection {
     bool dead;    /* nothing is sent any more: it is being closed */
     uint64_t version;
     char name[CORE_CONNECTION_NAME_BYTES];
+    char *certificate_names; /* NULL without TLS */
+    bool monitors;
 
     struct request *requests_first; /* unanswered, in the order of their arrival */
     struct request *requests_last;
