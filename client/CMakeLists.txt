@@ -9,6 +9,6 @@ set_source_files_properties(version.c PROPERTIES COMPILE_DEFINITIONS "LOCKSTEP_V
 
 lockstep_public_library(PARTS lockstep_client lockstep_client_core lockstep_client_endpoints lockstep_protocol lockstep_text HEADER include/lockstep.h NEEDS uv lz4 msgpack)
 # The guide that the header names, the page with its proofs, and the examples that the guide begins with.
-install(FILES "${CMAKE_SOURCE_DIR}/docs/client.md" "${CMAKE_SOURCE_DIR}/docs/protocol.md" DESTINATION "${CMAKE_INSTALL_DOCDIR}")
+install(FILES "${PROJECT_SOURCE_DIR}/docs/client.md" "${PROJECT_SOURCE_DIR}/docs/protocol.md" DESTINATION "${CMAKE_INSTALL_DOCDIR}")
 install(FILES examples/blocking.c examples/service.c examples/worker.c examples/cron_job.sh
     DESTINATION "${CMAKE_INSTALL_DOCDIR}/examples")

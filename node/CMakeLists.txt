@@ -23,8 +23,8 @@ lockstep_executable(lockstepd SOURCES main.c LINK lockstep_node lockstep_recover
 target_compile_definitions(lockstepd PRIVATE "LOCKSTEP_VERSION=\"${PROJECT_VERSION}\"")
 
 # deploy/lockstepd.service and messages name it.
-install(FILES "${CMAKE_SOURCE_DIR}/docs/operations.md" "${CMAKE_SOURCE_DIR}/docs/settings.md"
-    "${CMAKE_SOURCE_DIR}/docs/messages.md" DESTINATION "${CMAKE_INSTALL_DOCDIR}")
+install(FILES "${PROJECT_SOURCE_DIR}/docs/operations.md" "${PROJECT_SOURCE_DIR}/docs/settings.md"
+    "${PROJECT_SOURCE_DIR}/docs/messages.md" DESTINATION "${CMAKE_INSTALL_DOCDIR}")
 
 lockstep_installs_printed(lockstepd man "${CMAKE_INSTALL_MANDIR}/man8" lockstepd.8)
 lockstep_installs_printed(lockstepd man-conf "${CMAKE_INSTALL_MANDIR}/man5" lockstepd.conf.5)

@@ -56,7 +56,7 @@ function(lockstep_compile target)
     target_compile_options(${target} PRIVATE
         ${lockstep_warnings} $<$<BOOL:${LOCKSTEP_WERROR}>:-Werror>
         # __FILE__ in messages reads protocol/frame.c, the same on every machine.
-        "-fmacro-prefix-map=${CMAKE_SOURCE_DIR}/=")
+        "-fmacro-prefix-map=${PROJECT_SOURCE_DIR}/=")
 endfunction()
 
 # Empty rather than 1, so that a source file which says "#define _GNU_SOURCE" itself means the same.

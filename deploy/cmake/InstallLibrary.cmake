@@ -62,7 +62,7 @@ function(lockstep_public_library)
     foreach(target liblockstep liblockstep_static)
         set_target_properties(${target} PROPERTIES
             OUTPUT_NAME lockstep LINKER_LANGUAGE C
-            ARCHIVE_OUTPUT_DIRECTORY "${CMAKE_BINARY_DIR}/lib" LIBRARY_OUTPUT_DIRECTORY "${CMAKE_BINARY_DIR}/lib")
+            ARCHIVE_OUTPUT_DIRECTORY "${PROJECT_BINARY_DIR}/lib" LIBRARY_OUTPUT_DIRECTORY "${PROJECT_BINARY_DIR}/lib")
         target_include_directories(${target} INTERFACE
             "$<BUILD_INTERFACE:${include}>" "$<INSTALL_INTERFACE:${CMAKE_INSTALL_INCLUDEDIR}>")
     endforeach()
@@ -86,9 +86,9 @@ function(lockstep_install_library header needed_libraries)
     install(EXPORT lockstep_targets NAMESPACE Lockstep:: FILE lockstep-targets.cmake DESTINATION "${package}")
 
     configure_package_config_file("${lockstep_template_directory}/lockstep-config.cmake.in"
-        "${CMAKE_BINARY_DIR}/lockstep-config.cmake" INSTALL_DESTINATION "${package}" NO_SET_AND_CHECK_MACRO)
-    write_basic_package_version_file("${CMAKE_BINARY_DIR}/lockstep-config-version.cmake" COMPATIBILITY SameMinorVersion)
-    install(FILES "${CMAKE_BINARY_DIR}/lockstep-config.cmake" "${CMAKE_BINARY_DIR}/lockstep-config-version.cmake"
+        "${PROJECT_BINARY_DIR}/lockstep-config.cmake" INSTALL_DESTINATION "${package}" NO_SET_AND_CHECK_MACRO)
+    write_basic_package_version_file("${PROJECT_BINARY_DIR}/lockstep-config-version.cmake" COMPATIBILITY SameMinorVersion)
+    install(FILES "${PROJECT_BINARY_DIR}/lockstep-config.cmake" "${PROJECT_BINARY_DIR}/lockstep-config-version.cmake"
         DESTINATION "${package}")
 
     # Relative to where the file itself lies, so that an installation can be moved.
@@ -97,8 +97,8 @@ function(lockstep_install_library header needed_libraries)
         OUTPUT_VARIABLE pkgconfig_to_prefix)
     list(TRANSFORM needed_libraries PREPEND "-l" OUTPUT_VARIABLE private_libraries)
     list(JOIN private_libraries " " private_libraries)
-    configure_file("${lockstep_template_directory}/lockstep.pc.in" "${CMAKE_BINARY_DIR}/lockstep.pc" @ONLY)
-    install(FILES "${CMAKE_BINARY_DIR}/lockstep.pc" DESTINATION "${pkgconfig}")
+    configure_file("${lockstep_template_directory}/lockstep.pc.in" "${PROJECT_BINARY_DIR}/lockstep.pc" @ONLY)
+    install(FILES "${PROJECT_BINARY_DIR}/lockstep.pc" DESTINATION "${pkgconfig}")
     cmake_path(GET header PARENT_PATH include)
-    configure_file("${lockstep_template_directory}/lockstep-uninstalled.pc.in" "${CMAKE_BINARY_DIR}/lockstep-uninstalled.pc" @ONLY)
+    configure_file("${lockstep_template_directory}/lockstep-uninstalled.pc.in" "${PROJECT_BINARY_DIR}/lockstep-uninstalled.pc" @ONLY)
 endfunction()

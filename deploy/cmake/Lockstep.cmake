@@ -61,17 +61,17 @@ include(InstallLibrary)
 include(GNUInstallDirs)
 
 # Links of an earlier folder layout would lead the new ones into the source tree.
-file(REMOVE_RECURSE "${CMAKE_BINARY_DIR}/include")
+file(REMOVE_RECURSE "${PROJECT_BINARY_DIR}/include")
 
 # Add each of the folders that has a CMakeLists.txt.
 function(lockstep_folders)
     foreach(folder IN LISTS ARGN)
-        if(EXISTS "${CMAKE_SOURCE_DIR}/${folder}/CMakeLists.txt")
+        if(EXISTS "${PROJECT_SOURCE_DIR}/${folder}/CMakeLists.txt")
             add_subdirectory("${folder}")
         endif()
         # Joining the build later must reconfigure it, also when the file appears after this run.
-        if(IS_DIRECTORY "${CMAKE_SOURCE_DIR}/${folder}")
-            file(GLOB ignored CONFIGURE_DEPENDS "${CMAKE_SOURCE_DIR}/${folder}/CMakeLists.txt")
+        if(IS_DIRECTORY "${PROJECT_SOURCE_DIR}/${folder}")
+            file(GLOB ignored CONFIGURE_DEPENDS "${PROJECT_SOURCE_DIR}/${folder}/CMakeLists.txt")
         endif()
     endforeach()
 endfunction()
@@ -79,7 +79,7 @@ endfunction()
 # An installation copies file by file, and would end at the first that was not built. So the target "installed" builds all of
 # them, and an installation first looks whether they are there.
 function(lockstep_installation_begin)
-    install(SCRIPT "${CMAKE_BINARY_DIR}/check-installed.cmake")
+    install(SCRIPT "${PROJECT_BINARY_DIR}/check-installed.cmake")
     add_custom_target(installed)
 endfunction()
 
@@ -92,7 +92,7 @@ endfunction()
 
 function(lockstep_installation_end)
     get_property(files GLOBAL PROPERTY lockstep_installed_files)
-    file(GENERATE OUTPUT "${CMAKE_BINARY_DIR}/check-installed.cmake" CONTENT "\
+    file(GENERATE OUTPUT "${PROJECT_BINARY_DIR}/check-installed.cmake" CONTENT "\
 foreach(file IN ITEMS \"$<JOIN:${files},\" \">\")
     if(NOT EXISTS \"\${file}\")
         message(FATAL_ERROR \"Nothing was installed, because \${file} is missing. Build it: cmake --build ${CMAKE_BINARY_DIR} --target installed\")
@@ -113,7 +113,7 @@ endmacro()
 
 # Show a file or folder of the repository under the same path, seen from the root, in an include directory.
 function(lockstep_link_into directory path)
-    cmake_path(RELATIVE_PATH path BASE_DIRECTORY "${CMAKE_SOURCE_DIR}" OUTPUT_VARIABLE relative)
+    cmake_path(RELATIVE_PATH path BASE_DIRECTORY "${PROJECT_SOURCE_DIR}" OUTPUT_VARIABLE relative)
     cmake_path(GET relative PARENT_PATH parent)
     file(MAKE_DIRECTORY "${directory}/${parent}")
     file(CREATE_LINK "${path}" "${directory}/${relative}" SYMBOLIC)
@@ -121,7 +121,7 @@ endfunction()
 
 # The directory that shows the calling folder and nothing else of the repository.
 function(lockstep_include_directory target ret_directory)
-    set(directory "${CMAKE_BINARY_DIR}/include/${target}")
+    set(directory "${PROJECT_BINARY_DIR}/include/${target}")
     lockstep_link_into("${directory}" "${CMAKE_CURRENT_SOURCE_DIR}")
     set(${ret_directory} "${directory}" PARENT_SCOPE)
 endfunction()
@@ -163,7 +163,7 @@ function(lockstep_executable target)
     lockstep_program(${target} SOURCES ${ARG_SOURCES} LINK ${ARG_LINK})
     # The installed program finds the library that was installed with it, wherever that is.
     set_target_properties(${target} PROPERTIES
-        RUNTIME_OUTPUT_DIRECTORY "${CMAKE_BINARY_DIR}/bin" INSTALL_RPATH "$ORIGIN/../${CMAKE_INSTALL_LIBDIR}")
+        RUNTIME_OUTPUT_DIRECTORY "${PROJECT_BINARY_DIR}/bin" INSTALL_RPATH "$ORIGIN/../${CMAKE_INSTALL_LIBDIR}")
     if(ARG_INSTALL)
         lockstep_installs(${target})
         install(TARGETS ${target} RUNTIME DESTINATION "${CMAKE_INSTALL_BINDIR}")
@@ -172,8 +172,8 @@ endfunction()
 
 # Printed by each link of the program, so that they are there whenever it is.
 function(lockstep_installs_printed target what directory file)
-    set(path "${CMAKE_BINARY_DIR}/printed/${file}")
-    file(MAKE_DIRECTORY "${CMAKE_BINARY_DIR}/printed")
+    set(path "${PROJECT_BINARY_DIR}/printed/${file}")
+    file(MAKE_DIRECTORY "${PROJECT_BINARY_DIR}/printed")
     add_custom_command(TARGET ${target} POST_BUILD COMMAND ${target} --print=${what} > "${path}" BYPRODUCTS "${path}" VERBATIM)
     install(FILES "${path}" DESTINATION "${directory}")
 endfunction()
@@ -191,8 +191,8 @@ function(lockstep_test_properties name timeout labels)
         set(timeout 60)
     endif()
     set(environment
-        "LOCKSTEP_SOURCE_DIR=${CMAKE_SOURCE_DIR}"
-        "LOCKSTEP_BINARY_DIR=${CMAKE_BINARY_DIR}"
+        "LOCKSTEP_SOURCE_DIR=${PROJECT_SOURCE_DIR}"
+        "LOCKSTEP_BINARY_DIR=${PROJECT_BINARY_DIR}"
         "ASAN_OPTIONS=abort_on_error=1:detect_leaks=1:strict_string_checks=1:detect_stack_use_after_return=1"
         "UBSAN_OPTIONS=print_stacktrace=1:abort_on_error=1"
         "TSAN_OPTIONS=halt_on_error=1:abort_on_error=1:second_deadlock_stack=1")
@@ -212,7 +212,7 @@ function(lockstep_test name)
     endif()
     set(target "test_${name}")
     lockstep_program(${target} SOURCES ${ARG_SOURCES} LINK ${ARG_LINK} PkgConfig::cmocka)
-    set_target_properties(${target} PROPERTIES RUNTIME_OUTPUT_DIRECTORY "${CMAKE_BINARY_DIR}/tests")
+    set_target_properties(${target} PROPERTIES RUNTIME_OUTPUT_DIRECTORY "${PROJECT_BINARY_DIR}/tests")
     add_test(NAME ${name} COMMAND ${target} ${ARG_ARGS})
     lockstep_test_properties(${name} "${ARG_TIMEOUT}" "${ARG_LABELS}")
 endfunction()
@@ -235,9 +235,9 @@ function(lockstep_fuzzer name)
         lockstep_program(${target} SOURCES ${ARG_SOURCES} LINK ${ARG_LINK})
         target_link_options(${target} PRIVATE -fsanitize=fuzzer)
     else()
-        lockstep_program(${target} SOURCES ${ARG_SOURCES} "${CMAKE_SOURCE_DIR}/tests/fuzz/replay.c" LINK ${ARG_LINK})
+        lockstep_program(${target} SOURCES ${ARG_SOURCES} "${PROJECT_SOURCE_DIR}/tests/fuzz/replay.c" LINK ${ARG_LINK})
     endif()
-    set_target_properties(${target} PROPERTIES RUNTIME_OUTPUT_DIRECTORY "${CMAKE_BINARY_DIR}/tests")
+    set_target_properties(${target} PROPERTIES RUNTIME_OUTPUT_DIRECTORY "${PROJECT_BINARY_DIR}/tests")
     if(ARG_CORPUS)
         file(GLOB inputs CONFIGURE_DEPENDS "${CMAKE_CURRENT_SOURCE_DIR}/${ARG_CORPUS}/*")
         add_test(NAME ${target} COMMAND ${target} ${inputs})

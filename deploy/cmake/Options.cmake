@@ -14,7 +14,7 @@ function(lockstep_refuse sentence)
     message(FATAL_ERROR "${sentence}")
 endfunction()
 
-if(CMAKE_SOURCE_DIR STREQUAL CMAKE_BINARY_DIR)
+if(PROJECT_SOURCE_DIR STREQUAL PROJECT_BINARY_DIR)
     lockstep_refuse("Building inside the source tree is not supported: use a preset, such as cmake --preset dev.")
 endif()
 if(NOT CMAKE_C_COMPILER_ID MATCHES "^(GNU|Clang)$")
