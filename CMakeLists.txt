@@ -20,13 +20,17 @@ lockstep_installation_begin()
 lockstep_folders(
     protocol/text
     protocol
+    protocol/access
+    protocol/stream
     raft_fsm
     node/base
+    node/metrics
     node/storage
     node/sockets
     node/peers
     node/replica
     node/settings
+    node/access
     node/core
     node/recovery
     node
@@ -34,6 +38,7 @@ lockstep_folders(
     client
     client/cli
     client/examples
+    http
     guards)
 
 if(LOCKSTEP_TESTS)
@@ -52,10 +57,16 @@ if(LOCKSTEP_TESTS)
         tests/torture
         tests/mutants
         tests/system
+        tests/limits
+        tests/tls
+        tests/access
+        tests/http
+        tests/monitoring
         tests/compat
         tests/guards
         tests/examples
         tests/install
+        tests/packages
         tests/tidy
         tests/tooling
         tests/docs

@@ -1,6 +1,6 @@
 # What comes from outside, all through pkg-config, each as an imported target PkgConfig::<name>:
 #
-#   uv lz4 msgpack raft jansson xxhash crypto      always
+#   uv lz4 msgpack raft jansson xxhash crypto ssl microhttpd   always
 #   systemd                                             if LOCKSTEP_SYSTEMD; LOCKSTEP_HAVE_SYSTEMD says so
 #   cmocka                                              if LOCKSTEP_TESTS
 #
@@ -36,6 +36,8 @@ lockstep_dependency(raft raft)
 lockstep_dependency(jansson jansson)
 lockstep_dependency(xxhash libxxhash)
 lockstep_dependency(crypto libcrypto>=3.0)
+lockstep_dependency(ssl openssl>=3.0) # libssl and libcrypto
+lockstep_dependency(microhttpd libmicrohttpd>=0.9.75)
 if(LOCKSTEP_TESTS)
     lockstep_dependency(cmocka cmocka>=1.1.5)
 endif()
