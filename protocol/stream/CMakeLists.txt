@@ -1,6 +1,6 @@
 # TCP connections on a libuv loop, plain or with TLS 1.3: for clients, peers and the library.
 lockstep_library(lockstep_stream
-    SOURCES stream.c stream_handshake.c stream_worker.c
+    SOURCES node_uri.c stream.c stream_handshake.c stream_worker.c
             tls_certificate.c tls_credentials.c tls_library.c tls_session.c
     PUBLIC_LINK lockstep_protocol PkgConfig::uv
-    PRIVATE_LINK PkgConfig::ssl PkgConfig::crypto pthread)
+    PRIVATE_LINK PkgConfig::ssl PkgConfig::crypto PkgConfig::xxhash pthread)

@@ -64,7 +64,13 @@ void stream_group_free(struct stream_group *group)
 
 void stream_fail(struct stream *stream, int error, const char *why)
 {
-    if (stream->state < STREAM_FAILED) {
+    if (error == UV_EOF && stream->state == STREAM_OPEN && stream->events->ended != NULL) {
+        if (!stream->ended) {
+            stream->ended = true;
+            stream_update_reading(stream);
+            stream->events->ended(stream->ctx);
+        }
+    } else if (stream->state < STREAM_FAILED) {
         move(stream, STREAM_FAILED);
         stream->events->failed(stream->ctx, error, why);
     }
@@ -113,7 +119,7 @@ static void on_written(uv_write_t *request, int status)
     free(pending);
     if (status < 0) {
         stream_fail_socket(stream, status);
-    } else if (stream->unsent == 0 && stream_is_open(stream) && stream->events->drained != NULL) {
+    } else if (stream->unsent == 0 && stream_is_writable(stream) && stream->events->drained != NULL) {
         stream->events->drained(stream->ctx);
     }
 }
@@ -200,7 +206,7 @@ static int send_encrypted(struct stream *stream, const uv_buf_t *parts, unsigned
 
 int stream_write_parts(struct stream *stream, const uv_buf_t *parts, unsigned count)
 {
-    if (stream->state != STREAM_OPEN) {
+    if (!stream_is_writable(stream)) {
         return UV_ENOTCONN;
     }
     return stream->session != NULL ? send_encrypted(stream, parts, count)
@@ -220,7 +226,7 @@ size_t stream_unsent(const struct stream *stream)
 
 int stream_shutdown(struct stream *stream)
 {
-    int error = stream->state == STREAM_OPEN ? 0 : UV_ENOTCONN;
+    int error = stream_is_writable(stream) ? 0 : UV_ENOTCONN;
     if (error == 0 && stream->session != NULL) {
         tls_session_shutdown(stream->session, &stream->group->encrypted);
         error = stream_send_buffer(stream, &stream->group->encrypted);
@@ -290,7 +296,7 @@ static void on_read(uv_stream_t *socket, ssize_t size, const uv_buf_t *buffer)
 void stream_update_reading(struct stream *stream)
 {
     bool is_live = stream->state == STREAM_OPENING || stream->state == STREAM_OPEN;
-    bool wanted = is_live && !stream->paused && stream_handshake_room(stream) > 0;
+    bool wanted = is_live && !stream->paused && !stream->ended && stream_handshake_room(stream) > 0;
     if (wanted && !stream->reading) {
         /* Fails only after an error of the socket, which `failed` reports. */
         (void)uv_read_start(socket_of(stream), on_buffer, on_read);
@@ -390,9 +396,10 @@ int stream_connect(struct stream *stream, const struct sockaddr *address)
 
 /* ---- facts ---- */
 
-bool stream_is_open(const struct stream *stream)
+bool stream_is_writable(const struct stream *stream)
 {
-    return stream->state == STREAM_OPEN;
+    return stream->state == STREAM_OPEN ||
+           (stream->state == STREAM_OPENING && stream->security.credentials == NULL);
 }
 
 const char *stream_names(const struct stream *stream)

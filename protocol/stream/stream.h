@@ -37,6 +37,11 @@ enum stream_error {
     STREAM_ERROR_TLS = -5003,         /* any other failure of TLS */
 };
 
+static inline bool stream_error_is_tls(int error)
+{
+    return error <= STREAM_ERROR_MODE;
+}
+
 enum {
     STREAM_READ_BYTES_MIN = 16 * 1024,
     /* `received` may bring this much more than was read: a TLS record that began earlier. */
@@ -54,6 +59,9 @@ struct stream_events {
     void (*failed)(void *ctx, int error, const char *why);
     /* The stream is freed. */
     void (*closed)(void *ctx);
+    /* The other side has ended its direction, and the owner may still write. If NULL, this is
+     * `failed` with UV_EOF. */
+    void (*ended)(void *ctx);
     /* Whether fork() has copied the stream. It then leaves the socket alone. May be NULL. */
     bool (*is_inherited)(void *ctx);
 };
@@ -92,7 +100,7 @@ int stream_adopt(struct stream *stream, int fd);
 /* TLS checks the server's certificate against the CA. The owner must check stream_names(). */
 int stream_connect(struct stream *stream, const struct sockaddr *address);
 
-/* Write now, after `opened`; so collect a turn's output first. The stream copies what the socket
+/* Write now if it is writable; so collect a turn's output first. The stream copies what the socket
  * does not take. The owner limits this with stream_unsent(). After an error, close the stream. */
 int stream_write(struct stream *stream, const void *data, size_t size);
 int stream_write_parts(struct stream *stream, const uv_buf_t *parts, unsigned count);
@@ -102,13 +110,13 @@ size_t stream_unsent(const struct stream *stream);
 void stream_pause(struct stream *stream, bool paused);
 /* Read once, without waiting for the loop. Not from an event of the same group. */
 void stream_poll(struct stream *stream);
-/* End our direction after the unsent bytes. Reading continues. At most once, after `opened`. */
+/* End our direction after the unsent bytes. Reading continues. At most once. */
 int stream_shutdown(struct stream *stream);
 /* Close at once, and discard the unsent bytes. A second call before `closed` does nothing. */
 void stream_close(struct stream *stream);
 
-/* Whether `opened` has come, and the stream has not ended. */
-bool stream_is_open(const struct stream *stream);
+/* From `opened` until the stream fails. Without credentials, as soon as it is accepted. */
+bool stream_is_writable(const struct stream *stream);
 /* After `opened`: the names in the other side's verified certificate, as for
  * tls_credentials_names(). "" if it showed none; NULL without TLS. */
 const char *stream_names(const struct stream *stream);

@@ -64,7 +64,7 @@ struct stream {
     struct stream_handshake *handshake; /* NULL once it is open */
     size_t unsent;
     enum stream_state state;
-    bool connects, paused, reading;
+    bool connects, paused, reading, ended;
 };
 
 /* ---- stream.c ---- */
