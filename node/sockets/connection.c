@@ -23,7 +23,8 @@ struct connections *connections_create(uv_loop_t *loop, const struct connections
     unsigned slots = options->count_max + REFUSALS_MAX;
     struct connections *all = calloc(1, sizeof(*all));
     LOCKSTEP_ASSERT(all != NULL);
-    all->loop = loop;
+    all->streams = stream_group_create(loop, READ_BYTES);
+    LOCKSTEP_ASSERT(all->streams != NULL);
     all->options = *options;
     all->handler = *handler;
     all->logger = logger;
@@ -42,8 +43,8 @@ struct connections *connections_create(uv_loop_t *loop, const struct connections
     TAILQ_INIT(&all->dirty);
     TAILQ_INIT(&all->doomed);
     all->refuse_limit = (struct logger_limit){.window_ms = LIMIT_WINDOW_MS, .burst = LIMIT_BURST};
-    all->doom_limit = all->refuse_limit;
-    proto_buffer_init(&all->scratch, options->request_bytes_max);
+    all->doom_limit = all->tls_limit = all->refuse_limit;
+    proto_buffer_init(&all->scratch, PROTO_FRAME_BODY_BYTES_MAX);
     return all;
 }
 
@@ -54,6 +55,7 @@ void connections_free(struct connections *all)
     }
     LOCKSTEP_ASSERT(connections_empty(all));
     proto_buffer_done(&all->scratch);
+    stream_group_free(all->streams);
     free(all->slots);
     free(all->free_slots);
     free(all);
@@ -71,7 +73,7 @@ static struct connection *find(const struct connections *all, uint64_t number)
 
 size_t connection_queued(const struct connection *connection)
 {
-    return connection->out.size + connection->writing.size;
+    return connection->out.size + connection->unsent;
 }
 
 void connection_move(struct connection *connection, enum connection_state state)
@@ -137,6 +139,10 @@ void connection_close_when_sent(struct connection *connection)
     if (connection->state != CONNECTION_OPEN) {
         return;
     }
+    if (connection->announced && !stream_is_writable(connection->stream)) {
+        connection_doom(connection, LOGGER_DEBUG, "its TLS handshake is not complete");
+        return;
+    }
     connection_move(connection, CONNECTION_DRAINING);
     connection_wait_for(connection, WAIT_DRAIN);
     connection_mark_dirty(connection);
@@ -163,7 +169,7 @@ bool connections_send(struct connections *all, uint64_t number, const void *fram
     }
     /* The bound on all together hits those that already make us wait, not whoever comes next. */
     bool over_total =
-        all->queued_bytes + size > all->options.queue_total_bytes_max && connection->writing.size > 0;
+        all->queued_bytes + size > all->options.queue_total_bytes_max && connection->unsent > 0;
     if (connection_queued(connection) + size > all->options.queue_bytes_max || over_total ||
         !proto_buffer_append(&connection->out, frame, size)) {
         connection_doom(connection, LOGGER_WARNING, "the client does not read its replies");
@@ -194,47 +200,21 @@ void connections_read_on(struct connections *all, uint64_t number)
 
 /* ---- accepting ---- */
 
-static void name_read(struct connection *connection)
-{
-    struct sockaddr_storage peer;
-    int size = sizeof(peer);
-    char host[INET6_ADDRSTRLEN] = "?";
-    uint16_t port = 0;
-    if (uv_tcp_getpeername(&connection->tcp, (struct sockaddr *)&peer, &size) == 0) {
-        bool v6 = peer.ss_family == AF_INET6;
-        (void)uv_ip_name((const struct sockaddr *)&peer, host, sizeof(host)); /* "?" stays */
-        port = ntohs(v6 ? ((const struct sockaddr_in6 *)&peer)->sin6_port
-                        : ((const struct sockaddr_in *)&peer)->sin_port);
-    }
-    (void)snprintf(connection->name, sizeof(connection->name),
-                   strchr(host, ':') != NULL ? "[%s]:%u" : "%s:%u", host, port);
-}
-
 static void options_set(struct connection *connection)
 {
-    int fd = -1;
     unsigned timeout_ms = connection->all->options.tcp_timeout_ms;
-    /* Without them the connection works, only slower or held for longer: a failure is not worth ending it. */
-    (void)uv_tcp_nodelay(&connection->tcp, 1);
-    if (uv_fileno((const uv_handle_t *)&connection->tcp, &fd) == 0) {
-        (void)setsockopt(fd, IPPROTO_TCP, TCP_USER_TIMEOUT, &timeout_ms, sizeof(timeout_ms));
-    }
+    /* Without it the connection is only held for longer: a failure is not worth ending it. */
+    (void)setsockopt(stream_socket(connection->stream), IPPROTO_TCP, TCP_USER_TIMEOUT, &timeout_ms, sizeof(timeout_ms));
 }
 
-/* A connection that fills no place: it hears OVERLOADED and closes. */
-static void refuse(struct connection *connection)
+/* Answer the client's hello without reading it, and close. */
+static void refuse(struct connection *connection, enum proto_status status, const char *detail)
 {
     struct connections *all = connection->all;
-    char detail[PROTO_DETAIL_BYTES_MAX];
     uint8_t small[512];
     struct proto_buffer frame = {.data = NULL};
-    /* The limit of open files may have made it smaller than the setting (node.c, connections_room()). */
-    (void)snprintf(detail, sizeof(detail),
-                   "the node has reached connections-max, which is %u: end clients that nobody needs, or raise it "
-                   "and the limit of open files on all nodes",
-                   all->options.count_max);
     const struct proto_hello_reply hello = {
-        .status = PROTO_STATUS_OVERLOADED,
+        .status = status,
         .cluster_id = all->options.cluster_id,
         .node_id = all->options.node_id,
         .detail = {(const uint8_t *)detail, (uint32_t)strlen(detail)},
@@ -249,6 +229,18 @@ static void refuse(struct connection *connection)
     connection_close_when_sent(connection);
 }
 
+/* A connection that fills no place. */
+static void refuse_overloaded(struct connection *connection)
+{
+    char detail[PROTO_DETAIL_BYTES_MAX];
+    /* The limit of open files may have made it smaller than the setting (node.c, connections_room()). */
+    (void)snprintf(detail, sizeof(detail),
+                   "the node has reached connections-max, which is %u: end clients that nobody needs, or raise it "
+                   "and the limit of open files on all nodes",
+                   connection->all->options.count_max);
+    refuse(connection, PROTO_STATUS_OVERLOADED, detail);
+}
+
 static void refusal_log(struct connections *all, const struct connection *connection)
 {
     uint64_t suppressed = 0;
@@ -261,9 +253,53 @@ static void refusal_log(struct connections *all, const struct connection *connec
     }
 }
 
-static void on_closed(uv_handle_t *handle)
+static void tls_failure_log(const struct connection *connection, const char *why)
 {
-    struct connection *connection = handle->data;
+    struct connections *all = connection->all;
+    uint64_t suppressed = 0;
+    all->tls_failures++;
+    if (logger_limit_pass(&all->tls_limit, all->handler.now(all->handler.ctx).ms, &suppressed)) {
+        LOGGER_EVENT(all->logger, LOGGER_WARNING, "tls_failed", LOGGER_TEXT("client", connection->name),
+                     LOGGER_TEXT("why", why), LOGGER_NUMBER("suppressed", suppressed));
+    }
+}
+
+static void on_opened(void *ctx)
+{
+    struct connection *connection = ctx;
+    struct connections *all = connection->all;
+    const char *names = stream_names(connection->stream);
+    bool needs_tls = all->options.security != NULL && all->options.security->mode == STREAM_TLS && !connection->own;
+    all->tls_handshakes += names != NULL;
+    if (connection->out.size > 0) {
+        connection_mark_dirty(connection);
+    }
+    if (connection->state == CONNECTION_OPEN && names != NULL) {
+        connection->secured = true;
+        all->tls_open++;
+        all->handler.secured(all->handler.ctx, connection->number, names);
+    } else if (connection->state == CONNECTION_OPEN && needs_tls) { /* N7 */
+        tls_failure_log(connection, "it does not use TLS, and this node has tls = require");
+        /* Released clients give up at once with this status, and show the detail. */
+        refuse(connection, PROTO_STATUS_UNSUPPORTED,
+               "this node requires TLS: use a client with TLS, and set --identity or LOCKSTEP_IDENTITY");
+    }
+}
+
+static void on_failed(void *ctx, int error, const char *why)
+{
+    struct connection *connection = ctx;
+    struct connections *all = connection->all;
+    if (stream_error_is_tls(error)) {
+        tls_failure_log(connection, why);
+    }
+    connection_doom(connection, LOGGER_DEBUG, error == UV_EOF ? "the client closed it" : why);
+    all->handler.has_read(all->handler.ctx, 0);
+}
+
+static void on_closed(void *ctx)
+{
+    struct connection *connection = ctx;
     struct connections *all = connection->all;
     unsigned slot = (unsigned)(connection->number & ((1U << SLOT_BITS) - 1));
     if (connection->number != 0) {
@@ -274,7 +310,6 @@ static void on_closed(uv_handle_t *handle)
     all->queued_bytes -= connection_queued(connection);
     proto_buffer_done(&connection->in);
     proto_buffer_done(&connection->out);
-    proto_buffer_done(&connection->writing);
     free(connection);
 }
 
@@ -287,51 +322,76 @@ static void slot_take(struct connection *connection)
     all->slots[slot] = connection;
 }
 
-static struct connection *connection_create(struct connections *all)
+static struct connection *connection_create(struct connections *all, const struct stream_security *security)
 {
+    static const struct stream_events events = {
+        .opened = on_opened,
+        .received = connection_received,
+        .drained = connection_drained,
+        .failed = on_failed,
+        .closed = on_closed,
+    };
     struct connection *connection = calloc(1, sizeof(*connection));
     LOCKSTEP_ASSERT(connection != NULL);
     connection->all = all;
     connection->wait = WAIT_NONE;
-    /* Room for a header, the largest body, and the raw length before a compressed one. */
-    proto_buffer_init(&connection->in,
-                      all->options.request_bytes_max + PROTO_FRAME_HEADER_BYTES + sizeof(uint32_t) + READ_BYTES);
+    proto_buffer_init(&connection->in, all->options.request_bytes_max + INPUT_EXTRA_BYTES);
     proto_buffer_init(&connection->out, all->options.queue_bytes_max);
-    proto_buffer_init(&connection->writing, all->options.queue_bytes_max);
-    int error = uv_tcp_init(all->loop, &connection->tcp);
-    LOCKSTEP_ASSERT(error == 0);
-    connection->tcp.data = connection;
+    connection->stream = stream_create(all->streams, security, &events, connection);
+    LOCKSTEP_ASSERT(connection->stream != NULL);
     all->handles++;
     return connection;
 }
 
+static void announce(struct connection *connection)
+{
+    struct connections *all = connection->all;
+    all->open++;
+    all->own_open += connection->own;
+    connection->announced = true;
+    connection_wait_for(connection, WAIT_IDLE);
+    all->handler.opened(all->handler.ctx, connection->number, connection->name);
+}
+
 void connections_accept(struct connections *all, uv_stream_t *listener)
 {
-    struct connection *connection = connection_create(all);
-    if (uv_accept(listener, (uv_stream_t *)&connection->tcp) != 0) {
-        uv_close((uv_handle_t *)&connection->tcp, on_closed);
+    struct stream_security security = all->options.security != NULL ? *all->options.security : (struct stream_security){0};
+    security.mode = STREAM_EITHER; /* a client of the wrong kind gets an answer that it can read */
+    struct connection *connection = connection_create(all, &security);
+    if (stream_accept(connection->stream, listener) != 0) {
+        stream_close(connection->stream);
         return;
     }
-    name_read(connection);
+    stream_address(connection->stream, connection->name);
     if (all->free_count == 0) {
         refusal_log(all, connection); /* a flood: not even a word */
-        uv_close((uv_handle_t *)&connection->tcp, on_closed);
+        stream_close(connection->stream);
         return;
     }
     all->accepted++;
     slot_take(connection);
     options_set(connection);
-    if (!connection_read_start(connection)) {
-        connection_doom(connection, LOGGER_WARNING, "cannot read from its socket");
-    } else if (all->open >= all->options.count_max) {
+    if (all->open - all->own_open >= all->options.count_max) {
         refusal_log(all, connection);
-        refuse(connection);
+        refuse_overloaded(connection);
     } else {
-        all->open++;
-        connection->announced = true;
-        connection_wait_for(connection, WAIT_IDLE);
-        all->handler.opened(all->handler.ctx, connection->number, connection->name);
+        announce(connection);
     }
+}
+
+uint64_t connections_adopt(struct connections *all, int fd, const char *name)
+{
+    struct connection *connection = connection_create(all, NULL);
+    if (stream_adopt(connection->stream, fd) != 0 || all->free_count == 0) {
+        stream_close(connection->stream);
+        return 0;
+    }
+    (void)snprintf(connection->name, sizeof(connection->name), "%s", name);
+    connection->own = true;
+    all->accepted++;
+    slot_take(connection);
+    announce(connection);
+    return connection->number;
 }
 
 /* ---- the phases of a turn ---- */
@@ -383,7 +443,9 @@ static void connection_reap(struct connection *connection)
     uint64_t number = connection->number;
     connection->announced = false;
     all->open -= announced;
-    uv_close((uv_handle_t *)&connection->tcp, on_closed);
+    all->own_open -= connection->own;
+    all->tls_open -= connection->secured;
+    stream_close(connection->stream);
     if (announced) {
         all->handler.closed(all->handler.ctx, number);
     }
@@ -439,6 +501,14 @@ bool connections_empty(const struct connections *all)
 
 void connections_counts(const struct connections *all, struct connections_counts *ret_counts)
 {
-    *ret_counts =
-        (struct connections_counts){all->open, all->accepted, all->refused, all->closed, all->queued_bytes};
+    *ret_counts = (struct connections_counts){
+        .open = all->open,
+        .accepted = all->accepted,
+        .refused = all->refused,
+        .closed = all->closed,
+        .queued_bytes = all->queued_bytes,
+        .tls_open = all->tls_open,
+        .tls_handshakes = all->tls_handshakes,
+        .tls_failures = all->tls_failures,
+    };
 }

@@ -11,6 +11,7 @@
  *  N5  Each connection ends by our own clock if its client does nothing: idle, unfinished request, unread output.
  *  N6  One turn writes to at most CONNECTIONS_WRITTEN_MAX connections and closes at most CONNECTIONS_CLOSED_MAX, so that others
  *      do not wait while thousands get answers or disconnect. The next turn continues, oldest first.
+ *  N7  If TLS is required, the handler gets no frame of a plain connection from the network.
  *
  * One thread, the loop's. Callbacks of libuv only gather; connections_write() and connections_reap() at the end of the turn write and
  * close. */
@@ -22,6 +23,7 @@
 #include "node/base/logger.h"
 #include "node/base/local_time.h"
 #include "protocol/message.h"
+#include "protocol/stream/stream.h"
 
 struct connections;
 
@@ -35,6 +37,7 @@ struct connections_options {
     unsigned drain_timeout_ms;    /* since the close was asked for */
     unsigned tcp_timeout_ms;      /* TCP_USER_TIMEOUT */
     uint64_t cluster_id, node_id; /* said in the refusal */
+    const struct stream_security *security; /* read for each new connection; NULL: TLS is off */
 };
 
 enum { CONNECTIONS_MAX = 1000000, CONNECTIONS_CLOSED_MAX = 256, CONNECTIONS_WRITTEN_MAX = 256 };
@@ -51,6 +54,10 @@ struct connections_handler {
     void (*bad_frame)(void *ctx, uint64_t connection, const char *what);
     /* A socket was read, and its frames were handed on. This may call connections_write(). */
     void (*has_read)(void *ctx, size_t size);
+    /* The connection uses TLS; before its first frame. `names` is as for stream_names(). */
+    void (*secured)(void *ctx, uint64_t connection, const char *names);
+    /* The limit for a frame that exceeds request_bytes_max; 0: reject it. May be NULL. */
+    size_t (*large_request_bytes)(void *ctx, uint64_t connection);
 };
 
 /* The logger must outlive it. Fails only without memory, and then aborts. */
@@ -59,6 +66,10 @@ struct connections *connections_create(uv_loop_t *loop, const struct connections
 
 /* Take the connection that waits at `listener` (from its connection callback). */
 void connections_accept(struct connections *all, uv_stream_t *listener);
+
+/* Take over a socket of the node itself. It is plain, and count_max does not apply. The handler hears `opened` during this
+ * call, despite N3. @return the connection's number, or 0 with `fd` closed. */
+uint64_t connections_adopt(struct connections *all, int fd, const char *name);
 
 /* Queue a frame; copied. @return false if there is no such connection any more, or it is now closed because it does not
  * read what it is sent. */
@@ -95,6 +106,8 @@ struct connections_counts {
     unsigned open;
     uint64_t accepted, refused, closed;
     size_t queued_bytes;
+    unsigned tls_open; /* a part of `open` */
+    uint64_t tls_handshakes, tls_failures;
 };
 void connections_counts(const struct connections *all, struct connections_counts *ret_counts);
 

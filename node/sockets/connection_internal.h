@@ -30,7 +30,7 @@ enum connection_state {
 enum connection_wait { WAIT_IDLE, WAIT_FRAME, WAIT_DRAIN, WAITS_COUNT, WAIT_NONE = WAITS_COUNT };
 
 struct connection {
-    uv_tcp_t tcp;
+    struct stream *stream;
     struct connections *all;
     uint64_t number; /* serial << SLOT_BITS | slot */
     enum connection_state state;
@@ -40,16 +40,15 @@ struct connection {
     bool held;                   /* not reading: the handler had no room for the first frame of `in` */
     bool reads_on;               /* it has now: at the end of the turn */
     bool dirty;                  /* in the list of those with something to write */
-    bool write_busy;             /* libuv is writing `writing` */
+    bool own;                    /* from connections_adopt() */
+    bool secured;                /* announced, and uses TLS */
     struct local_time since;     /* when the wait began */
     struct proto_buffer in;      /* an unfinished frame */
     struct proto_buffer out;     /* frames of this turn */
-    struct proto_buffer writing; /* what a write did not take at once; not touched while write_busy */
-    uv_write_t write;
-    uv_shutdown_t shutdown;
+    size_t unsent;               /* of the last write; `out` waits until the stream has sent it */
     TAILQ_ENTRY(connection) waits;
     TAILQ_ENTRY(connection) dirties; /* or in the list of those that are doomed */
-    char name[56]; /* address:port of the client */
+    char name[STREAM_ADDRESS_BYTES]; /* address:port of the client */
 };
 TAILQ_HEAD(connection_list, connection);
 
@@ -58,13 +57,15 @@ enum {
     /* Places beyond count_max for connections that are being told OVERLOADED. */
     REFUSALS_MAX = 64,
     READ_BYTES = 64 * 1024,
+    /* Input beside one body: its header, the raw length if it is compressed, and one read. */
+    INPUT_EXTRA_BYTES = PROTO_FRAME_HEADER_BYTES + sizeof(uint32_t) + READ_BYTES + STREAM_RECORD_BYTES,
     /* What an idle connection may keep of its output buffer. */
     IDLE_BUFFER_BYTES = 1024,
 };
 _Static_assert(CONNECTIONS_MAX + REFUSALS_MAX < (1 << SLOT_BITS), "every connection has a slot");
 
 struct connections {
-    uv_loop_t *loop;
+    struct stream_group *streams;
     struct connections_options options;
     struct connections_handler handler;
     struct logger *logger;
@@ -77,14 +78,15 @@ struct connections {
     size_t queued_bytes;
     struct connection_list waits[WAITS_COUNT];
     struct connection_list dirty, doomed;
-    struct logger_limit refuse_limit, doom_limit;
+    struct logger_limit refuse_limit, doom_limit, tls_limit;
     uint64_t accepted, refused, closed;
+    unsigned own_open, tls_open; /* parts of `open` */
+    uint64_t tls_handshakes, tls_failures;
     struct proto_buffer scratch; /* where a compressed request is expanded */
-    char read_buffer[READ_BYTES];
 };
 
 void connection_move(struct connection *connection, enum connection_state state);
-/* End it at the end of the turn. `why` is static. */
+/* End it at the end of the turn. */
 void connection_doom(struct connection *connection, enum logger_level level, const char *why);
 /* Wait anew from now on, in that list. */
 void connection_wait_for(struct connection *connection, enum connection_wait wait);
@@ -93,12 +95,13 @@ void connection_close_when_sent(struct connection *connection);
 size_t connection_queued(const struct connection *connection);
 
 /* connection_read.c */
-bool connection_read_start(struct connection *connection);
+void connection_received(void *ctx, const uint8_t *data, size_t size);
 void connection_pause(struct connection *connection);
 void connection_resume(struct connection *connection);
 /* Hand over again what the handler had no room for, then read. */
 void connection_read_on(struct connection *connection);
 /* connection_write.c */
 void connection_flush(struct connection *connection);
+void connection_drained(void *ctx);
 
 #endif

@@ -36,6 +36,13 @@ static size_t take_frame(struct connection *connection, const uint8_t *data, siz
     size_t taken = 0;
     enum proto_frame_result result =
         proto_frame_take(data, size, all->options.request_bytes_max, &all->scratch, &body, &taken);
+    if (result != PROTO_FRAME_OK && result != PROTO_FRAME_PARTIAL && all->handler.large_request_bytes != NULL) {
+        size_t bytes_max = all->handler.large_request_bytes(all->handler.ctx, connection->number);
+        if (bytes_max > all->options.request_bytes_max) {
+            connection->in.size_max = bytes_max + INPUT_EXTRA_BYTES;
+            result = proto_frame_take(data, size, bytes_max, &all->scratch, &body, &taken);
+        }
+    }
     if (result == PROTO_FRAME_PARTIAL) {
         return 0;
     }
@@ -72,7 +79,7 @@ static void keep(struct connection *connection, const uint8_t *data, size_t size
     bool reads = !connection->paused && !connection->held;
     connection_wait_for(connection, reads ? WAIT_FRAME : WAIT_IDLE);
     if (connection->held) {
-        (void)uv_read_stop((uv_stream_t *)&connection->tcp); /* always 0 */
+        stream_pause(connection->stream, true);
     }
     if (!proto_buffer_append(&connection->in, data, size)) {
         connection_doom(connection, LOGGER_ERROR, "no memory for its request");
@@ -94,30 +101,12 @@ static void input(struct connection *connection, const uint8_t *data, size_t siz
     }
 }
 
-static void on_buffer(uv_handle_t *handle, size_t suggested, uv_buf_t *ret_buffer)
+void connection_received(void *ctx, const uint8_t *data, size_t size)
 {
-    struct connection *connection = handle->data;
-    (void)suggested;
-    *ret_buffer = uv_buf_init(connection->all->read_buffer, READ_BYTES);
-}
-
-static void on_read(uv_stream_t *stream, ssize_t size, const uv_buf_t *buffer)
-{
-    struct connection *connection = stream->data;
+    struct connection *connection = ctx;
     struct connections *all = connection->all;
-    if (size == UV_EOF) {
-        connection_doom(connection, LOGGER_DEBUG, "the client closed it");
-    } else if (size < 0) {
-        connection_doom(connection, LOGGER_DEBUG, uv_strerror((int)size));
-    } else if (connection->state == CONNECTION_OPEN) {
-        input(connection, (const uint8_t *)buffer->base, (size_t)size);
-    } /* else: it is being closed, and what still comes is discarded */
-    all->handler.has_read(all->handler.ctx, size > 0 ? (size_t)size : 0);
-}
-
-bool connection_read_start(struct connection *connection)
-{
-    return uv_read_start((uv_stream_t *)&connection->tcp, on_buffer, on_read) == 0;
+    input(connection, data, size); /* discards it if the connection is being closed */
+    all->handler.has_read(all->handler.ctx, size);
 }
 
 void connection_pause(struct connection *connection)
@@ -125,7 +114,7 @@ void connection_pause(struct connection *connection)
     if (!connection->paused) {
         connection->paused = true;
         connection_wait_for(connection, WAIT_IDLE);
-        (void)uv_read_stop((uv_stream_t *)&connection->tcp); /* always 0 */
+        stream_pause(connection->stream, true);
     }
 }
 
@@ -137,9 +126,7 @@ static void read_again(struct connection *connection)
     if (connection->state == CONNECTION_OPEN) {
         connection_wait_for(connection, connection->in.size > 0 ? WAIT_FRAME : WAIT_IDLE);
     }
-    if (!connection_read_start(connection)) {
-        connection_doom(connection, LOGGER_WARNING, "cannot read from its socket");
-    }
+    stream_pause(connection->stream, false);
 }
 
 void connection_resume(struct connection *connection)

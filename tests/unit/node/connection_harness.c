@@ -103,8 +103,8 @@ static int set_up_with(unsigned count_max)
         .cluster_id = 17,
         .node_id = 3,
     };
-    const struct connections_handler handler = {fixture,   now_of,     on_opened,
-                                                on_closed, on_receive, on_bad_frame, on_read};
+    const struct connections_handler handler = {.ctx = fixture, .now = now_of, .opened = on_opened, .closed = on_closed,
+                                                .receive = on_receive, .bad_frame = on_bad_frame, .has_read = on_read};
     fixture->connections = connections_create(&fixture->loop, &options, &handler, &fixture->logger);
     fixture->listener = listener_open(&fixture->loop, "127.0.0.1:0", message, sizeof(message));
     assert_non_null(fixture->listener);
