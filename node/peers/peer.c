@@ -10,6 +10,7 @@
 #include <sys/socket.h>
 
 #include "node/peers/peer_internal.h"
+#include "protocol/stream/node_uri.h"
 
 /* ---- hello ---- */
 
@@ -63,7 +64,7 @@ const char *peer_hello_decode(const uint8_t *data, enum link_protocol newest, st
 void peer_log_seldom(struct peer_link *link, enum logger_level level, uint64_t peer_id, const char *reason,
                      const char *detail)
 {
-    char line[512];
+    char line[1024];
     uint64_t now = uv_now(link->loop);
     for (unsigned i = 0; i < PEER_LOG_SLOTS; i++) {
         const struct peer_log_slot *slot = &link->log_slots[i];
@@ -99,25 +100,51 @@ struct peer_out *peer_out_find(const struct peer_link *link, uint64_t peer_id)
     return NULL;
 }
 
-/* Without NODELAY small appends wait 40 ms for an acknowledgement; without the user timeout a connection through a
- * partition that heals comes back only after TCP's back-off. A failure to set them costs speed, not safety. No keepalive: with
- * a user timeout, a single lost probe would end the connection. */
-void peer_tune_out(const struct peer_link *link, uv_tcp_t *tcp)
+enum stream_mode peer_tls_mode(const struct peer_link *link)
 {
-    uv_os_fd_t fd;
+    return link->options.security != NULL ? link->options.security->mode : STREAM_PLAIN;
+}
+
+struct stream *peer_stream_create(struct peer_link *link, enum stream_mode mode, const struct stream_events *events, void *ctx)
+{
+    struct stream_security security = link->options.security != NULL ? *link->options.security : (struct stream_security){0};
+    security.mode = mode;
+    security.urgent = true; /* an election must not wait for the handshakes of clients */
+    struct stream *stream = stream_create(link->streams, &security, events, ctx);
+    LOCKSTEP_ASSERT(stream != NULL);
+    return stream;
+}
+
+bool peer_is_certified(const struct peer_link *link, const struct stream *stream, uint64_t node_id)
+{
+    const char *names = stream_names(stream);
+    return names == NULL || node_uri_is_among(names, link->options.cluster_id, node_id);
+}
+
+/* A released node closes the connection without an answer. */
+bool peer_may_try_plain(const struct peer_link *link, int error)
+{
+    return peer_tls_mode(link) == STREAM_EITHER && (error == STREAM_ERROR_MODE || error == UV_EOF || error == UV_ECONNRESET);
+}
+
+/* Without the user timeout a connection through a partition that heals comes back only after TCP's back-off. A failure to set
+ * it costs speed, not safety. No keepalive: with a user timeout, a single lost probe would end the connection. */
+void peer_tune_out(const struct peer_link *link, const struct stream *stream)
+{
     unsigned timeout = link->options.user_timeout_ms;
-    (void)uv_tcp_nodelay(tcp, 1);
-    if (uv_fileno((uv_handle_t *)tcp, &fd) == 0) {
-        (void)setsockopt(fd, IPPROTO_TCP, TCP_USER_TIMEOUT, &timeout, sizeof timeout);
-    }
+    (void)setsockopt(stream_socket(stream), IPPROTO_TCP, TCP_USER_TIMEOUT, &timeout, sizeof timeout);
 }
 
 /* Only probes find out that a machine which sent to us is gone. Nothing waits for that: without a user timeout, several in a row
  * must be lost. */
-void peer_tune_in(uv_tcp_t *tcp)
+void peer_tune_in(const struct stream *stream)
 {
-    (void)uv_tcp_nodelay(tcp, 1);
-    (void)uv_tcp_keepalive(tcp, 1, 5);
+    const int on = 1, idle_s = 5, interval_s = 1, probes = 10;
+    int fd = stream_socket(stream);
+    (void)setsockopt(fd, SOL_SOCKET, SO_KEEPALIVE, &on, sizeof on);
+    (void)setsockopt(fd, IPPROTO_TCP, TCP_KEEPIDLE, &idle_s, sizeof idle_s);
+    (void)setsockopt(fd, IPPROTO_TCP, TCP_KEEPINTVL, &interval_s, sizeof interval_s);
+    (void)setsockopt(fd, IPPROTO_TCP, TCP_KEEPCNT, &probes, sizeof probes);
 }
 
 bool peer_address_split(const char *address, char *ret_host, size_t host_size, char *ret_port, size_t port_size)
@@ -241,7 +268,9 @@ void peer_link_receive(struct link *seam)
 {
     struct peer_link *link = (struct peer_link *)seam;
     for (struct peer_in *in = link->ins; in != NULL; in = in->next) {
-        peer_in_receive(in); /* a stream that it ends stays in the list until libuv has closed it */
+        if (in->greeted && !in->closing) {
+            stream_poll(in->stream); /* a stream that it ends stays in the list until libuv has closed it */
+        }
     }
 }
 
@@ -260,6 +289,7 @@ void peer_link_free_if_empty(struct peer_link *link)
     }
     void (*closed)(void *ctx) = link->closed;
     void *ctx = link->closed_ctx;
+    stream_group_free(link->streams);
     free(link);
     if (closed != NULL) {
         closed(ctx);
@@ -342,6 +372,8 @@ static struct peer_link *link_create(uv_loop_t *loop, const struct peer_options 
     LOCKSTEP_ASSERT(link != NULL);
     link->link.ops = &peer_link_ops;
     link->loop = loop;
+    link->streams = stream_group_create(loop, PEER_READ_BYTES);
+    LOCKSTEP_ASSERT(link->streams != NULL);
     link->options = *options;
     link->options.listen_address = NULL;
     link->callbacks = *callbacks;

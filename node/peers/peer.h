@@ -13,6 +13,7 @@
 #include "node/base/logger_level.h"
 #include "node/peers/link.h"
 #include "node/base/local_time.h"
+#include "protocol/stream/stream.h"
 
 struct peer_options {
     uint64_t cluster_id, node_id;
@@ -20,6 +21,7 @@ struct peer_options {
     size_t queue_bytes_max;       /* per peer; default 64 MiB */
     unsigned connect_timeout_ms;  /* default 1000 */
     unsigned user_timeout_ms;     /* TCP_USER_TIMEOUT; default 1500 */
+    const struct stream_security *security; /* read for each new stream; NULL: TLS is off */
 };
 
 struct peer_callbacks {

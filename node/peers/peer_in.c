@@ -3,16 +3,15 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/socket.h>
 
 #include "node/peers/peer_internal.h"
 #include "protocol/little_endian.h"
 
 /* ---- memory ---- */
 
-static void in_closed(uv_handle_t *handle)
+static void in_closed(void *ctx)
 {
-    struct peer_in *in = handle->data;
+    struct peer_in *in = ctx;
     struct peer_link *link = in->owner;
     if (--in->handles > 0) {
         return;
@@ -24,9 +23,14 @@ static void in_closed(uv_handle_t *handle)
         }
     }
     link->ins_count--;
-    free(in->data);
+    proto_buffer_done(&in->rest);
     free(in);
     peer_link_free_if_empty(link);
+}
+
+static void in_timer_closed(uv_handle_t *handle)
+{
+    in_closed(handle->data);
 }
 
 void peer_in_close(struct peer_in *in)
@@ -35,8 +39,8 @@ void peer_in_close(struct peer_in *in)
         return;
     }
     in->closing = true;
-    uv_close((uv_handle_t *)&in->tcp, in_closed);
-    uv_close((uv_handle_t *)&in->timer, in_closed);
+    stream_close(in->stream);
+    uv_close((uv_handle_t *)&in->timer, in_timer_closed);
     struct peer_out *out = peer_out_find(in->owner, in->peer_id);
     if (out != NULL) {
         peer_out_judge(out);
@@ -65,6 +69,7 @@ static void in_time_limit(uv_timer_t *timer)
 /* ---- hello ---- */
 
 static const char no_member[] = "rejected: no member of this cluster has its node id";
+static const char not_certified[] = "rejected: its certificate does not name this cluster and its node id";
 static const char of_former[] = "rejected: it belongs to the former cluster, and is told to stop";
 
 static bool brings_notice(const struct peer_hello *hello)
@@ -78,6 +83,12 @@ static const char *judge_hello(const struct peer_in *in, const struct peer_hello
     const struct peer_options *options = &in->owner->options;
     if (hello->cluster_id != options->cluster_id) {
         return "rejected: it belongs to another cluster";
+    }
+    if (stream_names(in->stream) == NULL && peer_tls_mode(in->owner) == STREAM_TLS) { /* P6 */
+        return "rejected: it does not use TLS, and this node has tls = require";
+    }
+    if (!peer_is_certified(in->owner, in->stream, hello->node_id)) {
+        return not_certified;
     }
     if (brings_notice(hello)) {
         return NULL;
@@ -110,8 +121,7 @@ static bool in_answer(struct peer_in *in, const struct peer_hello *theirs, uint8
         .verdict = verdict,
     };
     peer_hello_encode(&hello, bytes);
-    uv_buf_t buf = {.base = (char *)bytes, .len = sizeof bytes};
-    return uv_try_write((uv_stream_t *)&in->tcp, &buf, 1) == (int)sizeof bytes;
+    return stream_write(in->stream, bytes, sizeof bytes) == 0;
 }
 
 /* The peer's other streams: all, or those of which no frame was taken. */
@@ -132,19 +142,23 @@ static void first_was_taken(struct peer_in *in)
 }
 
 /* All who are no member share one line: else whoever reaches the port writes as many as he makes up numbers. */
-static void log_refused(struct peer_link *link, uint64_t node_id, const char *why)
+static void log_refused(const struct peer_in *in, uint64_t node_id, const char *why)
 {
-    char detail[64];
-    bool is_member = peer_out_find(link, node_id) != NULL;
-    (void)snprintf(detail, sizeof detail, "its node id is %" PRIu64, node_id);
-    peer_log_seldom(link, LOGGER_WARNING, is_member ? node_id : 0, why, is_member ? "" : detail);
+    char detail[384] = "";
+    bool is_member = peer_out_find(in->owner, node_id) != NULL;
+    if (why == not_certified) {
+        (void)snprintf(detail, sizeof detail, "the certificate has the names \"%.300s\"", stream_names(in->stream));
+    } else if (!is_member) {
+        (void)snprintf(detail, sizeof detail, "its node id is %" PRIu64, node_id);
+    }
+    peer_log_seldom(in->owner, LOGGER_WARNING, is_member ? node_id : 0, why, detail);
 }
 
 /* @return false if the stream was closed. */
-static bool in_hello(struct peer_in *in)
+static bool in_hello(struct peer_in *in, const uint8_t *data)
 {
     struct peer_hello hello;
-    const char *why = peer_hello_decode(in->data, LINK_PROTOCOL_1, &hello);
+    const char *why = peer_hello_decode(data, LINK_PROTOCOL_1, &hello);
     if (why != NULL) {
         peer_log_seldom(in->owner, LOGGER_WARNING, 0, why, "");
         peer_in_close(in);
@@ -152,7 +166,7 @@ static bool in_hello(struct peer_in *in)
     }
     why = judge_hello(in, &hello);
     if (why != NULL) {
-        log_refused(in->owner, hello.node_id, why);
+        log_refused(in, hello.node_id, why);
         (void)in_answer(in, &hello, 1);
         peer_in_close(in);
         return false;
@@ -178,17 +192,17 @@ static void say_refused(struct peer_in *in)
 {
     const struct peer_link *link = in->owner;
     uint8_t bytes[1 + PEER_NOTICE_BYTES_MAX] = {PEER_REFUSED};
-    uv_buf_t buf = {.base = (char *)bytes, .len = 1};
+    size_t size = 1;
     if (link->answer_size > 0) {
         bytes[0] = PEER_REFUSED_WITH_NOTICE;
         put_u32(bytes + 1, (uint32_t)link->answer_size);
         memcpy(bytes + 1 + PEER_LENGTH_BYTES, link->answer, link->answer_size);
-        buf.len += PEER_LENGTH_BYTES + link->answer_size;
+        size += PEER_LENGTH_BYTES + link->answer_size;
     } else if (in->peer_id != 0 && peer_out_find(link, in->peer_id) == NULL) {
         bytes[0] = PEER_REFUSED_AS_STRANGER;
     }
     if (!in->taken && in->protocol >= LINK_PROTOCOL_2) {
-        (void)uv_try_write((uv_stream_t *)&in->tcp, &buf, 1);
+        (void)stream_write(in->stream, bytes, size);
     }
 }
 
@@ -197,27 +211,31 @@ static size_t frame_bytes_max(const struct peer_in *in)
     return in->peer_id == 0 ? LINK_NOTICE_BYTES_MAX : LINK_FRAME_BYTES_MAX;
 }
 
-/* Deliver the whole frames of the buffer. @return bytes consumed; the stream may be closing afterwards. */
-static size_t in_deliver(struct peer_in *in, size_t at)
+/* Take the hello, and deliver whole frames. @return bytes consumed; the stream may be closing afterwards. */
+static size_t in_deliver(struct peer_in *in, const uint8_t *data, size_t size)
 {
     struct peer_link *link = in->owner;
-    while (!in->closing && in->size - at >= PEER_LENGTH_BYTES) {
-        uint32_t length = get_u32(in->data + at);
+    size_t at = in->greeted ? 0 : PEER_HELLO_BYTES;
+    if (!in->greeted && (size < PEER_HELLO_BYTES || !in_hello(in, data))) {
+        return 0;
+    }
+    while (!in->closing && size - at >= PEER_LENGTH_BYTES) {
+        uint32_t length = get_u32(data + at);
         if (length > frame_bytes_max(in)) {
             peer_log_seldom(link, LOGGER_WARNING, in->peer_id, "closed: it sent a frame that is too long",
                             "");
             peer_in_close(in);
             break;
         }
-        if (in->size - at - PEER_LENGTH_BYTES < length) {
+        if (size - at - PEER_LENGTH_BYTES < length) {
             break;
         }
         link->answer_size = 0;
-        const uint8_t *frame = in->data + at + PEER_LENGTH_BYTES;
+        const uint8_t *frame = data + at + PEER_LENGTH_BYTES;
         bool taken = link->callbacks.receive(link->callbacks.ctx, in->peer_id, frame, length);
         if (!taken || in->peer_id == 0) {
             if (!in->taken && in->peer_id != 0 && peer_out_find(link, in->peer_id) == NULL) {
-                log_refused(link, in->peer_id, link->answer_size > 0 ? of_former : no_member);
+                log_refused(in, in->peer_id, link->answer_size > 0 ? of_former : no_member);
             }
             say_refused(in);
             peer_in_close(in);
@@ -229,76 +247,58 @@ static size_t in_deliver(struct peer_in *in, size_t at)
     return at;
 }
 
-static void in_read(uv_stream_t *stream, ssize_t size, const uv_buf_t *buf)
+static void in_keep(struct peer_in *in, const uint8_t *data, size_t size)
 {
-    struct peer_in *in = stream->data;
-    (void)buf;
-    if (size < 0) {
-        peer_in_close(in);
-        return;
-    }
-    in->size += (size_t)size;
-    size_t at = 0;
-    if (!in->greeted) {
-        if (in->size < PEER_HELLO_BYTES || !in_hello(in)) {
-            return;
-        }
-        at = PEER_HELLO_BYTES;
-    }
-    at = in_deliver(in, at);
-    if (at > 0) {
-        memmove(in->data, in->data + at, in->size - at);
-        in->size -= at;
+    bool kept = proto_buffer_append(&in->rest, data, size);
+    LOCKSTEP_ASSERT(kept); /* P3 */
+}
+
+static void in_received(void *ctx, const uint8_t *data, size_t size)
+{
+    struct peer_in *in = ctx;
+    if (in->rest.size > 0) {
+        in_keep(in, data, size);
+        proto_buffer_consume(&in->rest, in_deliver(in, in->rest.data, in->rest.size));
+    } else {
+        size_t taken = in_deliver(in, data, size);
+        in_keep(in, data + taken, in->closing ? 0 : size - taken);
     }
 }
 
-/* Room for the frame that has begun, or for a good piece of what comes. P3: never more than one frame and one piece. */
-static void in_alloc(uv_handle_t *handle, size_t suggested, uv_buf_t *buf)
+static void in_opened(void *ctx)
 {
-    struct peer_in *in = handle->data;
-    size_t wanted = !in->greeted ? PEER_HELLO_BYTES : in->peer_id == 0 ? PEER_NOTICE_BYTES_MAX : PEER_READ_BYTES;
-    (void)suggested;
-    if (in->peer_id != 0 && in->size >= PEER_LENGTH_BYTES) {
-        size_t frame = PEER_LENGTH_BYTES + (size_t)get_u32(in->data);
-        wanted = frame > wanted ? frame : wanted;
-    }
-    if (wanted > in->capacity) {
-        uint8_t *data = realloc(in->data, wanted);
-        LOCKSTEP_ASSERT(data != NULL);
-        in->data = data;
-        in->capacity = wanted;
-    }
-    buf->base = (char *)in->data + in->size;
-    buf->len = in->capacity - in->size;
+    (void)ctx; /* the other side speaks first */
 }
 
-/* The end of the stream, or an error, is left to libuv, which finds it as well. */
-void peer_in_receive(struct peer_in *in)
+static void in_failed(void *ctx, int error, const char *why)
 {
-    int fd = -1;
-    uv_buf_t buf;
-    if (in->closing || !in->greeted || uv_fileno((const uv_handle_t *)&in->tcp, &fd) != 0) {
-        return;
+    struct peer_in *in = ctx;
+    char address[STREAM_ADDRESS_BYTES];
+    char detail[TLS_MESSAGE_BYTES];
+    if (stream_error_is_tls(error)) {
+        stream_address(in->stream, address);
+        (void)snprintf(detail, sizeof detail, "%s, from %s", why, address);
+        /* Nodes with tls = accept try TLS first, so a wrong mode is normal during a switch. */
+        peer_log_seldom(in->owner, error == STREAM_ERROR_MODE ? LOGGER_INFO : LOGGER_WARNING, 0,
+                        error == STREAM_ERROR_CERTIFICATE ? "certificate rejected" : "no TLS connection", detail);
     }
-    in_alloc((uv_handle_t *)&in->tcp, PEER_READ_BYTES, &buf);
-    ssize_t size = recv(fd, buf.base, buf.len, MSG_DONTWAIT);
-    if (size > 0) {
-        in_read((uv_stream_t *)&in->tcp, size, &buf);
-    }
+    peer_in_close(in);
 }
 
 /* ---- accepting ---- */
 
 static struct peer_in *in_create(struct peer_link *link)
 {
+    static const struct stream_events events = {
+        .opened = in_opened, .received = in_received, .failed = in_failed, .closed = in_closed};
     struct peer_in *in = calloc(1, sizeof *in);
     LOCKSTEP_ASSERT(in != NULL);
     in->owner = link;
-    int rv = uv_tcp_init(link->loop, &in->tcp);
+    in->stream = peer_stream_create(link, STREAM_EITHER, &events, in);
+    proto_buffer_init(&in->rest, PEER_LENGTH_BYTES + LINK_FRAME_BYTES_MAX + PEER_READ_BYTES + STREAM_RECORD_BYTES);
+    int rv = uv_timer_init(link->loop, &in->timer);
     LOCKSTEP_ASSERT(rv == 0);
-    rv = uv_timer_init(link->loop, &in->timer);
-    LOCKSTEP_ASSERT(rv == 0);
-    in->tcp.data = in->timer.data = in;
+    in->timer.data = in;
     in->handles = 2;
     in->next = link->ins;
     link->ins = in;
@@ -314,17 +314,13 @@ void peer_in_accept(uv_stream_t *listener, int status)
         return;
     }
     struct peer_in *in = in_create(link);
-    int rv = uv_accept(listener, (uv_stream_t *)&in->tcp);
+    int rv = stream_accept(in->stream, listener);
     if (rv != 0 || link->closing || link->ins_count > PEER_IN_MAX) {
         peer_log_seldom(link, LOGGER_WARNING, 0, "rejected an incoming connection",
                         rv != 0 ? uv_strerror(rv) : "too many");
         peer_in_close(in);
         return;
     }
-    peer_tune_in(&in->tcp);
+    peer_tune_in(in->stream);
     (void)uv_timer_start(&in->timer, in_time_limit, (uint64_t)2 * link->options.connect_timeout_ms, 0);
-    rv = uv_read_start((uv_stream_t *)&in->tcp, in_alloc, in_read);
-    if (rv != 0) {
-        peer_in_close(in);
-    }
 }

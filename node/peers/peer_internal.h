@@ -23,16 +23,20 @@
  *  P1  A frame is delivered only on a stream whose hello named this cluster, this node, and a known peer; on at most one such
  *      stream per peer: once the first frame of a newer one is taken, the older is closed before anything else is read.
  *  P2  Nothing is written, and nobody is called back, from within link_ops: only from the loop.
- *  P3  Memory per peer is bounded: the queue by queue_bytes_max, the read buffer by one frame; two streams opened to us, of
+ *  P3  Memory per peer is bounded: the queue by queue_bytes_max, the input by a frame and a read; two streams opened to us, of
  *      which at most one has delivered a frame that was taken.
  *  P4  A hello takes nothing from anybody: who came under a peer's id, and is not that peer, is refused with its first frame
- *      (the introduction, replica_formation.c), and the peer's own stream goes on. */
+ *      (the introduction, replica_formation.c), and the peer's own stream goes on.
+ *  P5  With TLS, each side's certificate names this cluster and the node id of its hello. For a notice, any node id will do.
+ *  P6  If TLS is required, no frame is sent or delivered without it. If it is only accepted, the connecting side tries TLS
+ *      first. One plain attempt follows if the other side does not speak TLS, but never after a rejected certificate. */
 #ifndef LOCKSTEP_NODE_PEERS_PEER_INTERNAL_H
 #define LOCKSTEP_NODE_PEERS_PEER_INTERNAL_H
 
 #include "node/peers/peer.h"
 
 #include "protocol/assert.h"
+#include "protocol/buffer.h"
 
 enum {
     PEER_HELLO_BYTES = 6 + 2 + 8 + 8 + 8 + 1,
@@ -49,6 +53,7 @@ enum {
     PEER_LOG_SLOTS = 64,
     PEER_READ_BYTES = 256 * 1024,
     PEER_WRITE_BUFS = 512,
+    PEER_WRITE_BYTES = 256 * 1024, /* at once; the stream copies what the socket does not take */
 };
 
 /* The accepting side sends one of these after its hello, or nothing. */
@@ -96,7 +101,9 @@ struct peer_out {
     bool address_changed;
     unsigned handles;     /* open or closing, requests under way included */
     uv_timer_t timer;     /* retry, or the time limit of an attempt */
-    uv_tcp_t *tcp;        /* of the present attempt; an old one closes by itself */
+    bool plain_next;      /* P6 */
+    bool with_tls;        /* the present attempt */
+    struct stream *stream; /* of the present attempt; an old one closes by itself */
     uint64_t attempt;     /* names it for callbacks that come late */
     unsigned choice;      /* of the addresses that its name stands for, counted all around */
     struct sockaddr_storage tried;  /* the one of the present attempt, or of the last, */
@@ -107,13 +114,12 @@ struct peer_out {
     unsigned part_at;     /* within `first`: */
     size_t offset_at;
     size_t queued_bytes;
-    bool writing;         /* a uv_write is under way: it refers to the queue's head */
 };
 
 struct peer_in {
     struct peer_link *owner;
     struct peer_in *next;
-    uv_tcp_t tcp;
+    struct stream *stream;
     uv_timer_t timer; /* for the hello */
     unsigned handles;
     bool closing;
@@ -121,8 +127,7 @@ struct peer_in {
     uint64_t peer_id; /* 0: no hello yet, or it brings a notice */
     enum link_protocol protocol;
     bool taken;       /* a frame of it was */
-    uint8_t *data;
-    size_t size, capacity;
+    struct proto_buffer rest; /* an unfinished hello or frame */
 };
 
 struct peer_log_slot {
@@ -136,6 +141,7 @@ struct peer_link {
     uv_loop_t *loop;
     struct peer_options options;
     struct peer_callbacks callbacks;
+    struct stream_group *streams;
     uv_tcp_t listener;
     uv_prepare_t prepare;
     uv_idle_t idle;   /* active while frames wait: what is queued after our prepare must not sleep through the poll */
@@ -165,10 +171,17 @@ void peer_log_seldom(struct peer_link *link, enum logger_level level, uint64_t p
                      const char *detail);
 uint64_t peer_random(struct peer_link *link, uint64_t below);
 struct peer_out *peer_out_find(const struct peer_link *link, uint64_t peer_id);
+/* This node's setting: off, accept (STREAM_EITHER) or require. */
+enum stream_mode peer_tls_mode(const struct peer_link *link);
+struct stream *peer_stream_create(struct peer_link *link, enum stream_mode mode, const struct stream_events *events, void *ctx);
+/* P5. A plain stream passes. */
+bool peer_is_certified(const struct peer_link *link, const struct stream *stream, uint64_t node_id);
+/* P6: whether a plain attempt follows a handshake that ended with `error`. */
+bool peer_may_try_plain(const struct peer_link *link, int error);
 /* A stream on which we send. */
-void peer_tune_out(const struct peer_link *link, uv_tcp_t *tcp);
+void peer_tune_out(const struct peer_link *link, const struct stream *stream);
 /* A stream on which we only receive. */
-void peer_tune_in(uv_tcp_t *tcp);
+void peer_tune_in(const struct stream *stream);
 /* "host:port" or "[v6]:port" in two. */
 bool peer_address_split(const char *address, char *ret_host, size_t host_size, char *ret_port, size_t port_size);
 /* The address that an attempt tries: in the resolver's order, all around. */
@@ -191,7 +204,6 @@ void peer_notices_set(struct peer_link *link, const struct link_notice *notices,
 /* ---- peer_in.c ---- */
 void peer_in_accept(uv_stream_t *listener, int status);
 void peer_in_close(struct peer_in *in);
-void peer_in_receive(struct peer_in *in);
 /* Whether a stream of this peer is open. */
 bool peer_in_is_open(const struct peer_link *link, uint64_t peer_id);
 

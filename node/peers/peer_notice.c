@@ -14,7 +14,7 @@
 #include "node/peers/peer_internal.h"
 #include "protocol/little_endian.h"
 
-enum { ROUND_MS = 2000, REFUSAL_BYTES = 1 };
+enum { ROUND_MS = 2000 };
 
 enum target_state { TARGET_RESTS, TARGET_WAITS, TARGET_LOOKED_UP };
 
@@ -42,12 +42,13 @@ struct peer_notices {
 
 /* Outlives its target until libuv has closed it. */
 struct notice_stream {
-    uv_tcp_t tcp;
-    uv_connect_t connect;
-    struct peer_notices *notices;
-    struct target *target; /* NULL: given up */
+    struct stream *stream;
+    struct peer_link *link;
+    struct sockaddr_storage address;
+    bool in_handshake;
+    struct target *target;
     bool sent;
-    uint8_t heard[PEER_HELLO_BYTES + REFUSAL_BYTES];
+    uint8_t heard[PEER_HELLO_BYTES];
     size_t heard_size;
 };
 
@@ -75,10 +76,11 @@ static void on_timer_closed(uv_handle_t *handle)
     notices_free_if_done(notices);
 }
 
-static void on_stream_closed(uv_handle_t *handle)
+static void on_stream_closed(void *ctx)
 {
-    struct peer_link *link = handle->data;
-    free(handle); /* it is the first member of its stream */
+    struct notice_stream *stream = ctx;
+    struct peer_link *link = stream->link;
+    free(stream);
     handle_gone(link);
 }
 
@@ -87,30 +89,24 @@ static void stream_end(struct target *target)
     struct notice_stream *stream = target->stream;
     if (stream != NULL) {
         target->stream = NULL;
-        stream->target = NULL;
-        stream->tcp.data = stream->notices->owner;
-        uv_close((uv_handle_t *)&stream->tcp, on_stream_closed);
+        stream_close(stream->stream);
     }
 }
 
 /* ---- a stream ---- */
 
-static bool stream_write(struct notice_stream *stream, const uint8_t *bytes, size_t size)
-{
-    uv_buf_t buf = {.base = (char *)(uintptr_t)bytes, .len = size};
-    return uv_try_write((uv_stream_t *)&stream->tcp, &buf, 1) == (int)size; /* a fresh socket takes so few bytes whole */
-}
+static void connect_to(struct peer_link *link, struct target *target, const struct sockaddr_storage *address, bool with_tls);
 
 static bool send_hello(struct notice_stream *stream)
 {
     uint8_t bytes[PEER_HELLO_BYTES];
     const struct peer_hello hello = {
         .protocol = LINK_PROTOCOL_1,
-        .cluster_id = stream->notices->owner->options.cluster_id,
+        .cluster_id = stream->link->options.cluster_id,
         .verdict = LINK_PROTOCOL_NEWEST,
     };
     peer_hello_encode(&hello, bytes);
-    return stream_write(stream, bytes, sizeof bytes);
+    return stream_write(stream->stream, bytes, sizeof bytes) == 0;
 }
 
 static bool send_notice(struct notice_stream *stream)
@@ -119,7 +115,7 @@ static bool send_notice(struct notice_stream *stream)
     uint8_t bytes[PEER_NOTICE_BYTES_MAX];
     put_u32(bytes, notice->size);
     memcpy(bytes + PEER_LENGTH_BYTES, notice->frame, notice->size);
-    stream->sent = stream_write(stream, bytes, PEER_LENGTH_BYTES + notice->size);
+    stream->sent = stream_write(stream->stream, bytes, PEER_LENGTH_BYTES + notice->size) == 0;
     return stream->sent;
 }
 
@@ -127,14 +123,14 @@ static bool is_welcome(const struct notice_stream *stream)
 {
     struct peer_hello hello;
     return peer_hello_decode(stream->heard, LINK_PROTOCOL_NEWEST, &hello) == NULL && hello.verdict == 0 &&
-           hello.protocol >= LINK_PROTOCOL_2 && hello.cluster_id == stream->notices->owner->options.cluster_id;
+           hello.protocol >= LINK_PROTOCOL_2 && hello.cluster_id == stream->link->options.cluster_id;
 }
 
 /* O3 */
 static void tell_end(struct notice_stream *stream)
 {
     struct target *target = stream->target;
-    const struct peer_callbacks *callbacks = &stream->notices->owner->callbacks;
+    const struct peer_callbacks *callbacks = &stream->link->callbacks;
     char line[512];
     if (!target->told) {
         target->told = true;
@@ -145,55 +141,57 @@ static void tell_end(struct notice_stream *stream)
     }
 }
 
-static void on_read(uv_stream_t *tcp, ssize_t size, const uv_buf_t *buf)
+/* Any byte behind their hello is a refusal. */
+static void on_received(void *ctx, const uint8_t *data, size_t size)
 {
-    struct notice_stream *stream = (struct notice_stream *)tcp;
-    (void)buf;
-    if (stream->target == NULL || size == 0) {
-        return;
+    struct notice_stream *stream = ctx;
+    bool goes_on = size <= PEER_HELLO_BYTES - stream->heard_size;
+    if (goes_on) {
+        memcpy(stream->heard + stream->heard_size, data, size);
+        stream->heard_size += size;
+        goes_on = stream->heard_size < PEER_HELLO_BYTES || (is_welcome(stream) && send_notice(stream));
     }
-    if (size == UV_EOF && stream->sent) {
-        tell_end(stream); /* who stays refuses it */
-    }
-    stream->heard_size += size < 0 ? 0 : (size_t)size;
-    bool incomplete = size > 0 && !stream->sent && stream->heard_size < PEER_HELLO_BYTES;
-    bool goes_on = incomplete || (size > 0 && !stream->sent && is_welcome(stream) && send_notice(stream));
     if (!goes_on) {
         stream_end(stream->target);
     }
 }
 
-static void on_alloc(uv_handle_t *tcp, size_t suggested, uv_buf_t *buf)
+static void on_failed(void *ctx, int error, const char *why)
 {
-    struct notice_stream *stream = (struct notice_stream *)tcp;
-    (void)suggested;
-    buf->base = (char *)stream->heard + stream->heard_size;
-    buf->len = (stream->sent ? sizeof stream->heard : PEER_HELLO_BYTES) - stream->heard_size;
+    struct notice_stream *stream = ctx;
+    (void)why; /* O3 */
+    if (error == UV_EOF && stream->sent) {
+        tell_end(stream); /* who stays refuses it */
+    }
+    stream_end(stream->target);
+    if (stream->in_handshake && peer_may_try_plain(stream->link, error)) {
+        connect_to(stream->link, stream->target, &stream->address, false);
+    }
 }
 
-static void on_connected(uv_connect_t *connect, int status)
+static void on_opened(void *ctx)
 {
-    struct notice_stream *stream = connect->data;
-    if (stream->target == NULL) {
-        return;
-    }
-    if (status != 0 || !send_hello(stream) || uv_read_start((uv_stream_t *)&stream->tcp, on_alloc, on_read) != 0) {
+    struct notice_stream *stream = ctx;
+    stream->in_handshake = false;
+    if (!peer_is_certified(stream->link, stream->stream, 0) || !send_hello(stream)) {
         stream_end(stream->target);
     }
 }
 
-static void stream_open(struct peer_notices *notices, struct target *target, const struct addrinfo *address)
+static void connect_to(struct peer_link *link, struct target *target, const struct sockaddr_storage *address, bool with_tls)
 {
+    static const struct stream_events events = {
+        .opened = on_opened, .received = on_received, .failed = on_failed, .closed = on_stream_closed};
     struct notice_stream *stream = calloc(1, sizeof *stream);
     LOCKSTEP_ASSERT(stream != NULL && target->stream == NULL);
-    int rv = uv_tcp_init(notices->owner->loop, &stream->tcp);
-    LOCKSTEP_ASSERT(rv == 0);
-    notices->owner->handles++;
-    stream->notices = notices;
+    stream->stream = peer_stream_create(link, with_tls ? STREAM_TLS : STREAM_PLAIN, &events, stream);
+    link->handles++;
+    stream->link = link;
+    stream->address = *address;
+    stream->in_handshake = with_tls;
     stream->target = target;
-    stream->connect.data = stream;
     target->stream = stream;
-    if (uv_tcp_connect(&stream->connect, &stream->tcp, address->ai_addr, on_connected) != 0) {
+    if (stream_connect(stream->stream, (const struct sockaddr *)address) != 0) {
         stream_end(target);
     }
 }
@@ -210,7 +208,10 @@ static void on_looked_up(uv_getaddrinfo_t *lookup, int status, struct addrinfo *
     if (!notices->ended) {
         target->state = TARGET_RESTS;
         if (status == 0) {
-            stream_open(notices, target, peer_address_choose(found, target->choice++));
+            const struct addrinfo *chosen = peer_address_choose(found, target->choice++);
+            struct sockaddr_storage address = {0};
+            memcpy(&address, chosen->ai_addr, chosen->ai_addrlen);
+            connect_to(notices->owner, target, &address, peer_tls_mode(notices->owner) != STREAM_PLAIN);
         }
         look_up_next(notices);
     }

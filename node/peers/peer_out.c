@@ -43,10 +43,9 @@ static void out_timer_closed(uv_handle_t *handle)
     out_free_if_done(out);
 }
 
-static void out_tcp_closed(uv_handle_t *handle)
+static void out_stream_closed(void *ctx)
 {
-    struct peer_out *out = handle->data;
-    free(handle);
+    struct peer_out *out = ctx;
     out->handles--;
     out_free_if_done(out);
 }
@@ -153,7 +152,7 @@ static bool out_is_where_it_was(const struct peer_out *out)
 }
 
 /* The present attempt or stream is over, whatever its state. */
-static void out_fail(struct peer_out *out, const char *reason, int error)
+static void out_end(struct peer_out *out, const char *reason, int error, const char *cause)
 {
     struct peer_link *link = out->owner;
     bool told = out->up_told;
@@ -163,22 +162,20 @@ static void out_fail(struct peer_out *out, const char *reason, int error)
         out->tries = uv_now(link->loop) - out->up_ms >= PEER_LIVED_MS ? 0 : out->tries;
     }
     out->refused = out->lost && error == UV_ECONNREFUSED && out_is_where_it_was(out);
-    if (out->tcp != NULL) {
-        uv_close((uv_handle_t *)out->tcp, out_tcp_closed);
-        out->tcp = NULL;
+    if (out->stream != NULL) {
+        stream_close(out->stream);
+        out->stream = NULL;
     }
     out->attempt++;
     out->state = OUT_IDLE;
     out->up_told = false;
-    out->writing = false;
     queue_empty(out);
     if (out->forgotten) {
         return;
     }
     if (reason != NULL) {
-        char detail[384];
-        (void)snprintf(detail, sizeof detail, "%s%sat %s", error == 0 ? "" : uv_strerror(error), error == 0 ? "" : ", ",
-                       out->address);
+        char detail[TLS_MESSAGE_BYTES];
+        (void)snprintf(detail, sizeof detail, "%.480s%sat %s", cause, *cause == 0 ? "" : ", ", out->address);
         peer_log_seldom(link, LOGGER_WARNING, out->peer_id, reason, detail);
     }
     out_retry(out);
@@ -188,18 +185,17 @@ static void out_fail(struct peer_out *out, const char *reason, int error)
     peer_out_judge(out);
 }
 
+static void out_fail(struct peer_out *out, const char *reason, int error)
+{
+    out_end(out, reason, error, error == 0 ? "" : uv_strerror(error));
+}
+
 static void out_time_limit(uv_timer_t *timer)
 {
     out_fail(timer->data, "no connection within the time limit", 0);
 }
 
 /* ---- writing ---- */
-
-struct out_write {
-    uv_write_t request;
-    struct peer_out *out;
-    uint64_t attempt;
-};
 
 static void queue_consume(struct peer_out *out, size_t size)
 {
@@ -230,79 +226,34 @@ static unsigned queue_gather(const struct peer_out *out, uv_buf_t *bufs, size_t 
     *ret_size = 0;
     for (const struct peer_frame *frame = out->first; frame != NULL; frame = frame->next, part = 0) {
         for (; part < frame->parts_count; part++, offset = 0) {
-            if (count == PEER_WRITE_BUFS) {
+            if (count == PEER_WRITE_BUFS || *ret_size >= PEER_WRITE_BYTES) {
                 return count;
             }
             const struct peer_part *at = &frame->parts[part];
             bufs[count].base = (char *)(uintptr_t)(at->data + offset);
-            bufs[count++].len = at->size - offset;
-            *ret_size += at->size - offset;
+            size_t room = PEER_WRITE_BYTES - *ret_size;
+            bufs[count].len = at->size - offset < room ? at->size - offset : room;
+            *ret_size += bufs[count++].len;
         }
     }
     return count;
 }
 
-static void out_write_rest(struct peer_out *out);
-
-/* Write what the socket takes now; the rest waits for a uv_write, which refers to a copy, because the queue may be
- * emptied under it. */
-static void out_flush(struct peer_out *out)
+/* Write until the socket is full. The stream's `drained` comes back here. */
+static void out_flush(void *ctx)
 {
+    struct peer_out *out = ctx;
     uv_buf_t bufs[PEER_WRITE_BUFS];
-    while (out->first != NULL && !out->writing && out->state == OUT_UP) {
+    while (out->first != NULL && out->state == OUT_UP && stream_unsent(out->stream) == 0) {
         size_t size;
         unsigned count = queue_gather(out, bufs, &size);
-        int written = uv_try_write((uv_stream_t *)out->tcp, bufs, count);
-        if (written == UV_EAGAIN || written == 0) {
-            written = 0;
-        } else if (written < 0) {
-            out_fail(out, "connection lost while writing", written);
+        int error = stream_write_parts(out->stream, bufs, count);
+        if (error != 0) {
+            out_fail(out, "connection lost while writing", error);
             return;
         }
-        queue_consume(out, (size_t)written);
-        if ((size_t)written < size) {
-            out_write_rest(out);
-            return;
-        }
+        queue_consume(out, size);
     }
-}
-
-static void out_written(uv_write_t *request, int status)
-{
-    struct out_write *write = (struct out_write *)request;
-    struct peer_out *out = write->out;
-    bool present = write->attempt == out->attempt;
-    free(write);
-    if (!present) {
-        return;
-    }
-    out->writing = false;
-    if (status < 0) {
-        out_fail(out, "connection lost while writing", status);
-        return;
-    }
-    out_flush(out);
-}
-
-/* The socket is full: hand it one piece of what is next and go on when that is taken. */
-static void out_write_rest(struct peer_out *out)
-{
-    const struct peer_part *part = &out->first->parts[out->part_at];
-    size_t size = part->size - out->offset_at;
-    size = size < 65536 ? size : 65536;
-    struct out_write *write = malloc(sizeof *write + size);
-    LOCKSTEP_ASSERT(write != NULL);
-    *write = (struct out_write){.out = out, .attempt = out->attempt};
-    uv_buf_t buf = {.base = (char *)(write + 1), .len = size};
-    memcpy(buf.base, part->data + out->offset_at, size);
-    queue_consume(out, size);
-    int rv = uv_write(&write->request, (uv_stream_t *)out->tcp, &buf, 1, out_written);
-    if (rv != 0) {
-        free(write);
-        out_fail(out, "connection lost while writing", rv);
-        return;
-    }
-    out->writing = true;
 }
 
 /* ---- hello ---- */
@@ -364,18 +315,8 @@ static void out_refused(struct peer_out *out)
     out_fail(out, why, 0);
 }
 
-static void out_read(uv_stream_t *stream, ssize_t size, const uv_buf_t *buf)
+static void out_heard(struct peer_out *out)
 {
-    struct peer_out *out = stream->data;
-    (void)buf;
-    if (stream != (uv_stream_t *)out->tcp || size == 0) {
-        return;
-    }
-    if (size < 0) {
-        out_fail(out, size == UV_EOF ? "it closed the connection" : "connection lost", size == UV_EOF ? 0 : (int)size);
-        return;
-    }
-    out->heard_size += (size_t)size;
     if (out->state == OUT_UP) {
         out_refused(out);
         return;
@@ -392,22 +333,43 @@ static void out_read(uv_stream_t *stream, ssize_t size, const uv_buf_t *buf)
     out_up(out);
 }
 
-static void out_alloc(uv_handle_t *handle, size_t suggested, uv_buf_t *buf)
+static void out_received(void *ctx, const uint8_t *data, size_t size)
 {
-    static char surplus[1];
-    struct peer_out *out = handle->data;
-    size_t most = out->state == OUT_UP ? sizeof out->heard : PEER_HELLO_BYTES;
-    (void)suggested;
-    buf->base = surplus;
-    buf->len = sizeof surplus;
-    if (handle == (uv_handle_t *)out->tcp) {
-        buf->base = (char *)out->heard + out->heard_size;
-        buf->len = most - out->heard_size;
+    struct peer_out *out = ctx;
+    while (size > 0 && out->stream != NULL) {
+        size_t room = (out->state == OUT_UP ? sizeof out->heard : PEER_HELLO_BYTES) - out->heard_size;
+        size_t taken = size < room ? size : room;
+        LOCKSTEP_ASSERT(taken > 0);
+        memcpy(out->heard + out->heard_size, data, taken);
+        out->heard_size += taken;
+        data += taken;
+        size -= taken;
+        out_heard(out);
     }
 }
 
-static void out_greet(struct peer_out *out)
+static void out_failed(void *ctx, int error, const char *why)
 {
+    struct peer_out *out = ctx;
+    if (out->state == OUT_CONNECTING && out->with_tls && peer_may_try_plain(out->owner, error)) {
+        out->plain_next = true;
+        out_fail(out, NULL, 0);
+    } else if (stream_error_is_tls(error)) {
+        out_end(out, "no TLS connection", error, why);
+    } else if (error == UV_EOF) {
+        out_fail(out, "it closed the connection", 0);
+    } else {
+        out_fail(out, out->state == OUT_CONNECTING ? "cannot connect" : "connection lost", error);
+    }
+}
+
+static void out_greet(void *ctx)
+{
+    struct peer_out *out = ctx;
+    if (!peer_is_certified(out->owner, out->stream, out->peer_id)) {
+        out_end(out, "its certificate does not name this cluster and its node id", 0, stream_names(out->stream));
+        return;
+    }
     uint8_t bytes[PEER_HELLO_BYTES];
     struct peer_hello hello = {
         .protocol = LINK_PROTOCOL_1,
@@ -417,28 +379,19 @@ static void out_greet(struct peer_out *out)
         .verdict = LINK_PROTOCOL_NEWEST,
     };
     peer_hello_encode(&hello, bytes);
-    uv_buf_t buf = {.base = (char *)bytes, .len = sizeof bytes};
-    peer_tune_out(out->owner, out->tcp);
+    peer_tune_out(out->owner, out->stream);
     out->state = OUT_GREETING;
     out->heard_size = 0;
-    int rv = uv_try_write((uv_stream_t *)out->tcp, &buf, 1); /* A fresh socket takes these few bytes whole. */
-    if (rv != (int)sizeof bytes) {
-        out_fail(out, "cannot send the hello message", rv < 0 ? rv : UV_EAGAIN);
-        return;
-    }
-    rv = uv_read_start((uv_stream_t *)out->tcp, out_alloc, out_read);
+    int rv = stream_write(out->stream, bytes, sizeof bytes);
     if (rv != 0) {
-        out_fail(out, "cannot read", rv);
+        out_fail(out, "cannot send the hello message", rv);
     }
 }
 
 /* ---- connecting ---- */
 
 struct out_request {
-    union {
-        uv_getaddrinfo_t resolve;
-        uv_connect_t connect;
-    };
+    uv_getaddrinfo_t resolve;
     struct peer_out *out;
     uint64_t attempt;
 };
@@ -466,35 +419,18 @@ static struct peer_out *request_end(struct out_request *request)
     return present ? out : NULL;
 }
 
-static void out_connected(uv_connect_t *connect, int status)
-{
-    struct peer_out *out = request_end((struct out_request *)connect);
-    if (out == NULL) {
-        return;
-    }
-    if (status != 0) {
-        out_fail(out, "cannot connect", status);
-        return;
-    }
-    out_greet(out);
-}
-
 static void out_connect(struct peer_out *out, const struct addrinfo *address)
 {
+    static const struct stream_events events = {
+        .opened = out_greet, .received = out_received, .drained = out_flush, .failed = out_failed, .closed = out_stream_closed};
     (void)uv_timer_start(&out->timer, out_time_limit, out->owner->options.connect_timeout_ms, 0);
     memset(&out->tried, 0, sizeof out->tried);
     memcpy(&out->tried, address->ai_addr, address->ai_addrlen);
-    out->tcp = calloc(1, sizeof *out->tcp);
-    LOCKSTEP_ASSERT(out->tcp != NULL);
-    int rv = uv_tcp_init(out->owner->loop, out->tcp);
-    LOCKSTEP_ASSERT(rv == 0);
-    out->tcp->data = out;
+    out->stream = peer_stream_create(out->owner, out->with_tls ? STREAM_TLS : STREAM_PLAIN, &events, out);
     out->handles++;
     out->state = OUT_CONNECTING;
-    struct out_request *request = request_create(out);
-    rv = uv_tcp_connect(&request->connect, out->tcp, address->ai_addr, out_connected);
+    int rv = stream_connect(out->stream, address->ai_addr);
     if (rv != 0) {
-        (void)request_end(request);
         out_fail(out, "cannot connect", rv);
     }
 }
@@ -515,6 +451,8 @@ static void out_attempt(uv_timer_t *timer)
     struct peer_out *out = timer->data;
     char host[PEER_ADDRESS_BYTES_MAX + 1], port[16];
     struct addrinfo hints = {.ai_family = AF_UNSPEC, .ai_socktype = SOCK_STREAM};
+    out->with_tls = peer_tls_mode(out->owner) != STREAM_PLAIN && !out->plain_next;
+    out->plain_next = false;
     if (!peer_address_split(out->address, host, sizeof host, port, sizeof port)) {
         out_fail(out, "its address is not of the form host:port", 0);
         return;
@@ -531,7 +469,9 @@ static void out_attempt(uv_timer_t *timer)
 static void out_retry(struct peer_out *out)
 {
     uint64_t wait = PEER_RETRY_MS_MIN + peer_random(out->owner, PEER_RETRY_MS_MAX - PEER_RETRY_MS_MIN + 1);
-    if (out->lost && out->tries < PEER_AGAIN_MAX) {
+    if (out->plain_next) {
+        wait = 0;
+    } else if (out->lost && out->tries < PEER_AGAIN_MAX) {
         wait = peer_random(out->owner, ((uint64_t)PEER_AGAIN_MS << out->tries) + 1);
         out->tries++;
     } else {
