@@ -19,6 +19,7 @@ lockstep_library(lockstep_replica
         replica_snapshot_send.c
         replica_snapshot_take.c
         replica_start.c
+        replica_status.c
         replica_timeout.c
         replica_watch.c
         wire.c
