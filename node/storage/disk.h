@@ -55,6 +55,7 @@ struct disk_job {
     void (*work)(struct disk_job *job); /* on the worker: touches only what the job owns */
     void (*done)(struct disk_job *job); /* on the loop; may free the job */
     struct disk_job *next;              /* the implementation's */
+    uint64_t log_write_ns;              /* the implementation's */
 };
 
 struct disk {

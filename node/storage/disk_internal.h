@@ -26,6 +26,8 @@ struct disk_threads {
     struct disk_queue finished; /* their done() is due on the loop */
     bool stopping;
     uv_async_t async;
+    void (*log_written)(void *ctx, uint64_t took_us); /* disk_real_observe() */
+    void *log_written_ctx;
     void (*closed)(struct disk_threads *threads);
 };
 

@@ -196,6 +196,13 @@ void disk_real_view_close(struct disk *disk)
     free_disk((struct disk_real *)disk);
 }
 
+void disk_real_observe(struct disk *disk, void (*log_written)(void *ctx, uint64_t took_us), void *ctx)
+{
+    struct disk_threads *threads = &((struct disk_real *)disk)->threads;
+    threads->log_written = log_written;
+    threads->log_written_ctx = ctx;
+}
+
 void disk_real_finish(struct disk *disk)
 {
     disk_threads_finish(&((struct disk_real *)disk)->threads);

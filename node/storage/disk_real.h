@@ -25,6 +25,8 @@ void disk_real_view_close(struct disk *disk);
 /* What kept a file call from working so far although nothing is wrong with the data: no space, no memory or descriptors, or a
  * device that failed. Started again later, the node may do better. @return an errno, the first; 0: none. Any thread. */
 int disk_real_failure(const struct disk *disk);
+/* Report how long each job of the log's lane took: on the loop, before its `done`. */
+void disk_real_observe(struct disk *disk, void (*log_written)(void *ctx, uint64_t took_us), void *ctx);
 /* Call `done` of the jobs that are finished, without waiting until the loop comes to it. On the loop, from no `done`. */
 void disk_real_finish(struct disk *disk);
 /* Wait for running jobs (their `done` will not be called any more), end the threads, unlock. `closed` runs when the

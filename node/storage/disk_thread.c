@@ -53,7 +53,9 @@ static void *run_lane(void *arg)
             continue;
         }
         unlock(threads);
+        uint64_t began_ns = uv_hrtime();
         job->work(job);
+        job->log_write_ns = lane == &threads->lanes[DISK_LANE_LOG] ? uv_hrtime() - began_ns : 0;
         lock(threads);
         push(&threads->finished, job);
         unlock(threads);
@@ -75,6 +77,9 @@ void disk_threads_finish(struct disk_threads *threads)
     for (struct disk_job *job = pop(&finished); job != NULL; job = pop(&finished)) {
         if (threads->stopping) { /* Written by this thread only; a done() before this one closed the disk. */
             return;
+        }
+        if (job->log_write_ns != 0 && threads->log_written != NULL) {
+            threads->log_written(threads->log_written_ctx, job->log_write_ns / 1000);
         }
         job->done(job);
     }

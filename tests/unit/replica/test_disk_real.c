@@ -211,7 +211,7 @@ static void jobs_of_a_lane_run_and_complete_in_order(void **state)
     set_up(&fixture);
     for (unsigned i = 0; i < 500; i++) {
         for (unsigned lane = 0; lane < DISK_LANES; lane++) {
-            jobs[lane][i] = (struct numbered){{work_numbered, done_numbered, NULL},
+            jobs[lane][i] = (struct numbered){{work_numbered, done_numbered, NULL, 0},
                                               i,
                                               &worked[lane],
                                               &finished[lane],
@@ -248,7 +248,7 @@ static void a_closed_disk_calls_nothing_back(void **state)
     static struct disk_job jobs[100];
     set_up(&fixture);
     for (unsigned i = 0; i < 100; i++) {
-        jobs[i] = (struct disk_job){work_nothing, done_never, NULL};
+        jobs[i] = (struct disk_job){work_nothing, done_never, NULL, 0};
         fixture.disk->ops->submit(fixture.disk, i % 2, &jobs[i]);
     }
     tear_down(&fixture);
