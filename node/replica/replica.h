@@ -98,6 +98,8 @@ struct replica_machine {
     uint64_t (*formation_id)(void *ctx);
     /* Former members, by place. @return false: there are no more. NULL: there never are. */
     bool (*former)(void *ctx, unsigned place, struct replica_former *ret_former);
+    /* A recent digest of the state and its log index, for the other members to compare. Index 0, or NULL: there is none. */
+    void (*digest)(void *ctx, uint64_t *ret_index, uint64_t *ret_digest);
 };
 
 enum replica_role { REPLICA_FOLLOWER, REPLICA_CANDIDATE, REPLICA_LEADER };
@@ -233,6 +235,7 @@ struct replica_status {
     uint64_t term, leader_id;
     uint64_t commit_index, applied_index, durable_index, last_index;
     uint64_t log_first_index, snapshot_index;
+    uint64_t log_stalled_ms; /* entries have waited for so long, and no write has completed */
     unsigned members_count;
     struct {
         struct replica_member member; /* the newest directory of each node-id */
@@ -240,6 +243,9 @@ struct replica_status {
         unsigned percent;             /* leader only: how much of the data it has, 0..99, if it joins */
         bool outdated;                /* its data directory was an old copy: it is out until it is replaced */
         bool connected;
+        bool responds;                 /* connected, and heard within three seconds */
+        uint64_t kept_index;           /* of another member: it has committed entries up to this one */
+        uint64_t digest_index, digest; /* of another member: see replica_machine.digest; index 0: not known */
         uint64_t match_index; /* leader only */
         unsigned feature_level_max; /* the highest that its program supports; 0: not known yet */
         struct replica_state_max state_max;

@@ -40,6 +40,9 @@ bool replica_facts_send(struct replica *replica, const struct replica_peer *peer
                 .kept_index = kept_index(replica),
             },
     };
+    if (replica->machine.digest != NULL) {
+        replica->machine.digest(replica->machine.ctx, &frame.node_facts.digest_index, &frame.node_facts.digest);
+    }
     (void)replica_send_frame(replica, peer, &frame, NULL,
                              0); /* If its queue is full, its stream is not idle. */
     return true;
@@ -51,6 +54,8 @@ void replica_facts_received(struct replica *replica, struct replica_peer *peer,
     peer->feature_level_max = facts->feature_level_max;
     peer->kept_index = facts->kept_index > peer->kept_index ? facts->kept_index : peer->kept_index;
     peer->state_max = (struct replica_state_max){facts->state_bytes_max, facts->state_max_is_default};
+    peer->digest_index = facts->digest_index;
+    peer->digest = facts->digest;
     peer->clock_known = true;
     peer->clock_unix_ms = facts->unix_ms;
     peer->clock_at_ms = replica->now_ms;

@@ -118,6 +118,7 @@ struct replica_peer {
     uint64_t replaced; /* the incarnation of a replaced directory that introduced itself; 0: none */
     uint64_t visit_ms; /* it was no member then: see replica_members B4 */
     uint64_t kept_index; /* the greatest that the speaker named in its node facts */
+    uint64_t digest_index, digest; /* of its state, from its last node facts */
     uint64_t outdated;   /* its incarnation, if it came back with less */
     uint64_t knows_us;
     uint64_t list_digest;

@@ -303,6 +303,8 @@ static const char *decode_node_facts(struct reader *reader, struct wire_node_fac
         facts->state_bytes_max = read_u64(reader);
         facts->state_max_is_default = read_bool(reader);
         facts->kept_index = reader->left >= sizeof facts->kept_index ? read_u64(reader) : 0;
+        facts->digest_index = reader->left >= 2 * sizeof facts->digest ? read_u64(reader) : 0;
+        facts->digest = facts->digest_index != 0 ? read_u64(reader) : 0;
     }
     (void)read_bytes(reader, reader->left); /* fields of later versions */
     return facts->feature_level_max == 0 ? "node facts without a feature level" : NULL;
@@ -505,6 +507,23 @@ static void encode_snapshot_ack(struct writer *writer, const struct wire_snapsho
     write_u8(writer, (uint8_t)ack->state);
 }
 
+static void encode_node_facts(struct writer *writer, const struct wire_node_facts *facts)
+{
+    write_integer(writer, facts->feature_level_max, 4);
+    write_u64(writer, facts->unix_ms);
+    if (facts->state_bytes_max != 0 || facts->kept_index != 0 || facts->digest_index != 0) {
+        write_u64(writer, facts->state_bytes_max);
+        write_u8(writer, facts->state_max_is_default);
+    }
+    if (facts->kept_index != 0 || facts->digest_index != 0) {
+        write_u64(writer, facts->kept_index);
+    }
+    if (facts->digest_index != 0) {
+        write_u64(writer, facts->digest_index);
+        write_u64(writer, facts->digest);
+    }
+}
+
 size_t wire_encode_head(const struct wire_frame *frame, uint8_t *out)
 {
     struct writer writer = {.at = out};
@@ -546,15 +565,7 @@ size_t wire_encode_head(const struct wire_frame *frame, uint8_t *out)
         encode_snapshot_ack(&writer, &frame->snapshot_ack);
         break;
     case WIRE_NODE_FACTS:
-        write_integer(&writer, frame->node_facts.feature_level_max, 4);
-        write_u64(&writer, frame->node_facts.unix_ms);
-        if (frame->node_facts.state_bytes_max != 0 || frame->node_facts.kept_index != 0) {
-            write_u64(&writer, frame->node_facts.state_bytes_max);
-            write_u8(&writer, frame->node_facts.state_max_is_default);
-        }
-        if (frame->node_facts.kept_index != 0) {
-            write_u64(&writer, frame->node_facts.kept_index);
-        }
+        encode_node_facts(&writer, &frame->node_facts);
         break;
     case WIRE_ENDING:
         write_u64(&writer, frame->ending.formation_id);

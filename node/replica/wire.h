@@ -19,7 +19,8 @@
  *   snapshot end    u64 stream
  *   snapshot ack    u64 stream, u64 received, u8 state
  *   node facts    u32 feature level, u64 Unix time in ms, u64 limit of the state in bytes, u8 whether that is the default,
- *                 u64 kept index; then fields of later versions, which this one ignores. What follows the time may be missing
+ *                 u64 kept index, u64 digest index, u64 digest;
+ *                 then fields of later versions, which this one ignores. What follows the time may be missing
  *                 (only on streams of peer protocol 2: peers/link.h)
  *   ending        u64 the formation that has ended, or 0, u64 the one that took its place, u64 node-id (replica_ending.c; as a
  *                 notice, peers/link.h)
@@ -133,6 +134,7 @@ struct wire_node_facts {
     uint64_t state_bytes_max;   /* 0: it named none */
     bool state_max_is_default;
     uint64_t kept_index; /* committed entries up to this one are on the sender's disk */
+    uint64_t digest_index, digest; /* of its state after that entry; index 0: none */
 };
 
 /* replica_ending.c */

@@ -122,6 +122,7 @@ static struct replica_machine machine_of(struct sim_node *node)
         node->inner.restore_free,
         levels_formation_id,
         NULL, /* no formation is replaced here */
+        NULL,
     };
 }
 

@@ -313,6 +313,7 @@ struct replica_machine cluster_machine(struct cluster_node *node)
         machine_restore_free,
         machine_formation_id,
         machine_former,
+        NULL,
     };
 }
 

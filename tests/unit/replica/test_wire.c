@@ -176,7 +176,7 @@ static struct wire_frame small_frame(unsigned which)
     case 7:
         return (struct wire_frame){.kind = WIRE_SNAPSHOT_END, .snapshot_end = 42};
     case 8:
-        return (struct wire_frame){.kind = WIRE_NODE_FACTS, .node_facts = {2, UINT64_MAX, 1 << 30, true}};
+        return (struct wire_frame){.kind = WIRE_NODE_FACTS, .node_facts = {2, UINT64_MAX, 1 << 30, true, 7, 1024, UINT64_MAX}};
     case 9:
         return (struct wire_frame){.kind = WIRE_ENDING, .ending = {4711, 4712, 3}};
     default:
