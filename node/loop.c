@@ -31,6 +31,8 @@ struct loop {
     bool read;      /* `now` was, since libuv has waited last */
     unsigned reads; /* T4: of clients' sockets, since they were served last */
     struct local_time now;
+    uint64_t read_us;  /* the last reading of the clock, */
+    uint64_t woken_us; /* and the first one since libuv has waited */
     struct local_time node_deadline;
 };
 
@@ -41,6 +43,8 @@ static void read_clock(struct loop *loop)
     int error = clock_gettime(CLOCK_MONOTONIC_RAW, &time);
     LOCKSTEP_ASSERT(error == 0);
     loop->now.ms = (uint64_t)time.tv_sec * 1000 + (uint64_t)time.tv_nsec / 1000000;
+    loop->read_us = (uint64_t)time.tv_sec * 1000000 + (uint64_t)time.tv_nsec / 1000;
+    loop->woken_us = loop->read ? loop->woken_us : loop->read_us;
     loop->read = true;
 }
 
@@ -53,6 +57,14 @@ struct local_time loop_now(struct loop *loop)
         read_clock(loop); /* once for all that libuv calls back before it waits again */
     }
     return loop->now;
+}
+
+uint64_t loop_now_us(struct loop *loop)
+{
+    if (!loop->read) {
+        read_clock(loop);
+    }
+    return loop->read_us;
 }
 
 /* When time alone asks for a turn. */
@@ -168,6 +180,9 @@ static void on_prepare(uv_prepare_t *prepare)
         turn(loop, loop_now(loop)); /* T2: whoever asks during it is told the same */
         loop->held = false;
         read_clock(loop);
+        if (loop->parts.turned != NULL) {
+            loop->parts.turned(loop->parts.ctx, loop->read_us - loop->woken_us);
+        }
         struct local_time next = deadline(loop);
         if (due(loop).ms <= loop->now.ms) {
             hold(loop);
@@ -197,6 +212,7 @@ struct loop *loop_create(uv_loop_t *uv)
 void loop_start(struct loop *loop, const struct loop_parts *parts)
 {
     loop->parts = *parts;
+    loop->read = false; /* reading the log was no part of the first turn */
     int error = uv_prepare_start(&loop->prepare, on_prepare);
     LOCKSTEP_ASSERT(error == 0);
     read_clock(loop);

@@ -24,6 +24,8 @@ struct loop_parts {
     struct disk *disk;
     /* The end of each turn; what the node itself does with time (shutdown). Returns when it wants to be called next. */
     struct local_time (*node_turn)(void *ctx, struct local_time now);
+    /* After each turn: how long it took, with the callbacks before it. May be NULL. */
+    void (*turned)(void *ctx, uint64_t took_us);
     void *ctx;
 };
 
@@ -32,6 +34,8 @@ struct loop *loop_create(uv_loop_t *uv);
 void loop_start(struct loop *loop, const struct loop_parts *parts);
 /* The time to be used by whatever libuv calls back: that of this turn. */
 struct local_time loop_now(struct loop *loop);
+/* The last reading of the clock, in microseconds. For metrics only: it ignores loop T2. */
+uint64_t loop_now_us(struct loop *loop);
 /* A client's socket was read. Call it at the end of libuv's callback, because it may serve all clients (loop T4). */
 void loop_count_read(struct loop *loop, size_t bytes);
 /* No more turns. */
