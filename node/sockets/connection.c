@@ -172,7 +172,9 @@ bool connections_send(struct connections *all, uint64_t number, const void *fram
         all->queued_bytes + size > all->options.queue_total_bytes_max && connection->unsent > 0;
     if (connection_queued(connection) + size > all->options.queue_bytes_max || over_total ||
         !proto_buffer_append(&connection->out, frame, size)) {
-        connection_doom(connection, LOGGER_WARNING, "the client does not read its replies");
+        connection_doom(connection, LOGGER_WARNING,
+                        over_total ? "the client does not read its replies, and all queues have reached queue-total-max"
+                                   : "the client does not read its replies, and its queue has reached connection-queue-max");
         return false;
     }
     all->queued_bytes += size;
