@@ -98,11 +98,13 @@ def guide(storage, _label):
     environment = {**os.environ, **storage.environment()}
     environment["PATH"] = f"{cluster.CURRENT}/bin:{environment['PATH']}"
 
-    def shell(text, **variables):
+    def shell(text, fails=False, **variables):
         text = re.sub(r"(?<=[ <])guards/", f"{os.path.abspath(ROOT)}/guards/", text)
         done = subprocess.run(["sh", "-c", text], env={**environment, **variables},
                               cwd=storage.directory, stdin=subprocess.DEVNULL, text=True,
                               stdout=subprocess.PIPE, stderr=subprocess.STDOUT, check=False)
+        cluster.check(fails == (done.returncode != 0),
+                      f"exit code {done.returncode}: {text}\n{done.stdout}")
         return done.stdout
 
     blocks = page_blocks(storage.heading)
@@ -114,7 +116,7 @@ def guide(storage, _label):
         cluster.check("error" not in said.lower(), f"the guard cannot be installed: {said}")
     said = shell(run.replace("sh report.sh", f"sh -c {shlex.quote(script)}"))
     cluster.check(storage.report().strip() == "10", f"the script of the page fails: {said}")
-    said = shell(script, LOCKSTEP_KEY="jobs/report", LOCKSTEP_FENCE="1")
+    said = shell(script, fails=True, LOCKSTEP_KEY="jobs/report", LOCKSTEP_FENCE="1")
     cluster.check("stale fence 1: a later holder of" in said, f"wrong error: {said}")
     cluster.check(storage.report().strip() == "10", "the page's script has written too late")
 
