@@ -20,6 +20,7 @@ lockstep_library(lockstep_fsm PURE
         levels.c
         lock.c
         objects.c
+        observer.c
         pool.c
         query.c
         restore.c

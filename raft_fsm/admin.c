@@ -21,6 +21,7 @@ void fsm_force_release(struct fsm *fsm, const struct call *call, struct answer *
         if (body->token == 0 || grant->token == body->token) {
             lock = fsm_lock_change(fsm, grant->lock);
             fsm_effect_grant_lost(fsm, grant, PROTO_END_FORCED, body->reason);
+            fsm_observe_grant_end(fsm, grant, PROTO_END_FORCED);
             fsm_grant_end(fsm, grant);
             ended++;
         }

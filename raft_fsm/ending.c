@@ -16,6 +16,7 @@ void fsm_session_end(struct fsm *fsm, struct session *session, enum proto_end_re
 {
     LOCKSTEP_ASSERT(!session->ended);
     fsm_effect_session_ended(fsm, session, reason, detail);
+    fsm_observe_session_end(fsm, reason);
     session->ended = true;
     session->ended_reason = (uint8_t)reason;
     session->ended_ms = fsm->time_ms;
@@ -39,6 +40,7 @@ void fsm_grant_end_with_session(struct fsm *fsm, struct grant *grant)
     const struct session *session = grant->session;
     struct lock *lock = fsm_lock_change(fsm, grant->lock);
     bool exclusive = lock->mode == PROTO_MODE_EXCLUSIVE;
+    fsm_observe_grant_end(fsm, grant, (enum proto_end_reason)session->ended_reason);
     fsm_grant_end(fsm, grant);
     if (exclusive && session->ended_reason == PROTO_END_EXPIRED) {
         fsm_lock_delay_begin(fsm, lock, session); /* E4 */

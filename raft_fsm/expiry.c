@@ -19,6 +19,7 @@ static void expire_grant(struct fsm *fsm, struct grant *grant)
     }
     struct lock *lock = fsm_lock_change(fsm, grant->lock);
     fsm_effect_grant_lost(fsm, grant, PROTO_END_EXPIRED, (struct proto_bytes){0});
+    fsm_observe_grant_end(fsm, grant, PROTO_END_EXPIRED);
     fsm_grant_end(fsm, grant);
     fsm_lock_hand_on(fsm, lock);
 }

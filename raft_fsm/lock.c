@@ -404,6 +404,7 @@ void fsm_lock_release(struct fsm *fsm, const struct call *call, struct answer *r
         return;
     }
     struct lock *lock = grant->lock;
+    fsm_observe_grant_end(fsm, grant, PROTO_END_RELEASED);
     fsm_grant_end(fsm, grant);
     fsm_lock_hand_on(fsm, lock);
 }

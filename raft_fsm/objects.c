@@ -267,6 +267,7 @@ void fsm_pending_remove(struct fsm *fsm, struct lock *lock)
 
 void fsm_grant_link(struct fsm *fsm, struct lock *lock, struct grant *grant)
 {
+    fsm_observe_grant(fsm, lock, grant);
     grant->lock = lock;
     if (lock->grants == NULL) {
         grant->lock_next = grant;
@@ -339,6 +340,7 @@ void fsm_grant_free(struct fsm *fsm, struct grant *grant)
 
 void fsm_waiter_link(struct fsm *fsm, struct lock *lock, struct waiter *waiter)
 {
+    fsm_observe_wait(fsm, waiter);
     struct lock_rest *rest = fsm_lock_rest(fsm, lock);
     waiter->lock = lock;
     if (rest->queue == NULL) {
@@ -359,6 +361,7 @@ void fsm_waiter_link(struct fsm *fsm, struct lock *lock, struct waiter *waiter)
 
 void fsm_waiter_free(struct fsm *fsm, struct waiter *waiter)
 {
+    fsm_observe_wait_end(fsm, waiter);
     struct lock_rest *rest = waiter->lock->rest;
     rest->waiters_count--;
     rest->permit_waiters -= waiter->mode == PROTO_MODE_PERMITS;

@@ -43,6 +43,7 @@ static void open_again(struct fsm *fsm, const struct session *found, const struc
     struct session *session = fsm_session_change(fsm, found);
     session->lock_delay_ms = body->lock_delay_ms;
     fsm_session_set_owner(fsm, session, body->owner);
+    fsm_observe_renewal(fsm, session);
     renew(fsm, session, body->ttl_ms);
     answer_session(session, true, ret);
 }
@@ -91,6 +92,7 @@ void fsm_session_open(struct fsm *fsm, const struct call *call, struct answer *r
 
 void fsm_session_renew(struct fsm *fsm, const struct call *call, struct answer *ret)
 {
+    fsm_observe_renewal(fsm, call->session);
     uint64_t ttl_ms = call->command->body.session_renew.ttl_ms;
     renew(fsm, call->session, ttl_ms == 0 ? call->session->ttl_ms : ttl_ms);
     answer_session(call->session, false, ret);

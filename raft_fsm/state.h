@@ -16,6 +16,7 @@
 #include "raft_fsm/crowd.h"
 #include "raft_fsm/fsm.h"
 #include "raft_fsm/levels.h"
+#include "raft_fsm/observer.h"
 #include "raft_fsm/pool.h"
 #include "raft_fsm/succession.h"
 #include "raft_fsm/timer.h"
@@ -196,6 +197,7 @@ struct grant {
     struct grant *session_previous;
     uint64_t token;
     uint64_t own_deadline_ms; /* FSM_NEVER: only the session's */
+    uint32_t granted_ms;      /* observer.c: the lower bits of the cluster time */
     uint32_t holds;
     uint16_t permits;   /* PERMITS only */
     bool seated;        /* crowd.c */
@@ -207,6 +209,8 @@ struct waiter {
     struct session *session;
     struct waiter *next; /* ring */
     struct waiter *previous;
+    struct waiter *older, *newer; /* observer V1 */
+    uint64_t queued_ms;
     uint64_t request_id;
     uint64_t deadline_ms; /* FSM_NEVER: for ever */
     uint64_t ttl_ms;      /* of the grant to come; 0: none */
@@ -274,6 +278,12 @@ struct fsm {
     uint32_t hand_ons_left;
     struct lock *hand_on_next; /* when the command that runs has its answer, so that effects stand in the order of the grants */
     struct proto_holder holder; /* of the HELD that is being answered */
+
+    struct { /* observer.c */
+        const struct fsm_observer *by; /* or NULL */
+        void *ctx;
+        struct waiter *oldest, *newest;
+    } observed;
 
     /* digest.c */
     struct object **dirty;
@@ -484,6 +494,15 @@ void fsm_effect_session_ended(struct fsm *fsm, const struct session *session, en
                               struct proto_bytes detail);
 void fsm_arena_reset(struct fsm *fsm);
 void fsm_arena_done(struct fsm *fsm);
+
+/* ---- observer.c; call each before the change ---- */
+
+void fsm_observe_grant(const struct fsm *fsm, const struct lock *lock, struct grant *grant);
+void fsm_observe_grant_end(const struct fsm *fsm, const struct grant *grant, enum proto_end_reason reason);
+void fsm_observe_wait(struct fsm *fsm, struct waiter *waiter);
+void fsm_observe_wait_end(struct fsm *fsm, const struct waiter *waiter);
+void fsm_observe_renewal(const struct fsm *fsm, const struct session *session);
+void fsm_observe_session_end(const struct fsm *fsm, enum proto_end_reason reason);
 
 /* ---- image.c, digest.c ---- */
 

@@ -13,7 +13,8 @@ struct fsm;
 /* In the order in which equal deadlines are handled. */
 enum timer_kind { FSM_TIMER_SESSION, FSM_TIMER_GRANT, FSM_TIMER_WAITER, FSM_TIMER_DELAY };
 
-struct timer {
+/* Packed, so that a grant has no padding. */
+struct __attribute__((packed)) timer {
     uint32_t slot; /* its place in the heap, counted from 1; 0: not in it */
     uint8_t kind;  /* enum timer_kind: says what object it is part of */
 };

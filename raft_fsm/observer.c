@@ -1,0 +1,69 @@
+/* Owns the ages of grants and waits, and reports to the observer (observer.h).
+ *
+ *   V1  The list from `observed.oldest` has every waiter, in order of `queued_ms`. */
+#include "raft_fsm/observer.h"
+
+#include "raft_fsm/state.h"
+
+void fsm_observe(struct fsm *fsm, const struct fsm_observer *observer, void *ctx)
+{
+    fsm->observed.by = observer;
+    fsm->observed.ctx = ctx;
+}
+
+uint64_t fsm_oldest_wait_ms(const struct fsm *fsm)
+{
+    const struct waiter *oldest = fsm->observed.oldest;
+    LOCKSTEP_ASSERT((oldest == NULL) == (fsm->waiters_count == 0)); /* V1 */
+    return oldest == NULL ? 0 : fsm->time_ms - oldest->queued_ms;
+}
+
+void fsm_observe_grant(const struct fsm *fsm, const struct lock *lock, struct grant *grant)
+{
+    grant->granted_ms = (uint32_t)fsm->time_ms;
+    if (fsm->observed.by != NULL) {
+        fsm->observed.by->granted(fsm->observed.ctx, (enum proto_mode)lock->mode);
+    }
+}
+
+void fsm_observe_grant_end(const struct fsm *fsm, const struct grant *grant,
+                           enum proto_end_reason reason)
+{
+    if (fsm->observed.by != NULL) {
+        uint32_t held_ms = (uint32_t)(fsm->time_ms - grant->granted_ms);
+        fsm->observed.by->grant_ended(fsm->observed.ctx, reason, held_ms);
+    }
+}
+
+void fsm_observe_wait(struct fsm *fsm, struct waiter *waiter)
+{
+    waiter->queued_ms = fsm->time_ms;
+    waiter->older = fsm->observed.newest;
+    waiter->newer = NULL;
+    *(waiter->older == NULL ? &fsm->observed.oldest : &waiter->older->newer) = waiter;
+    fsm->observed.newest = waiter;
+}
+
+void fsm_observe_wait_end(struct fsm *fsm, const struct waiter *waiter)
+{
+    *(waiter->older == NULL ? &fsm->observed.oldest : &waiter->older->newer) = waiter->newer;
+    *(waiter->newer == NULL ? &fsm->observed.newest : &waiter->newer->older) = waiter->older;
+    if (fsm->observed.by != NULL) {
+        fsm->observed.by->wait_ended(fsm->observed.ctx, fsm->time_ms - waiter->queued_ms);
+    }
+}
+
+void fsm_observe_renewal(const struct fsm *fsm, const struct session *session)
+{
+    if (fsm->observed.by != NULL) {
+        uint64_t left_ms = session->deadline_ms - fsm->time_ms;
+        fsm->observed.by->renewed(fsm->observed.ctx, left_ms, session->ttl_ms);
+    }
+}
+
+void fsm_observe_session_end(const struct fsm *fsm, enum proto_end_reason reason)
+{
+    if (fsm->observed.by != NULL) {
+        fsm->observed.by->session_ended(fsm->observed.ctx, reason);
+    }
+}
