@@ -207,6 +207,7 @@ static void core_open(struct node *node)
     options.check_invariants = (enum core_check)config->check_invariants;
     node->core = core_create(&options, &replica, &output);
     LOCKSTEP_ASSERT(node->core != NULL);
+    disk_real_observe(node->disk, node_count_log_write, node);
 }
 
 static enum node_exit link_open(struct node *node)
@@ -332,6 +333,7 @@ static void serve(struct node *node)
         .link = node->link,
         .disk = node->disk,
         .node_turn = node_turn,
+        .turned = node_count_turn,
         .ctx = node,
     };
     loop_start(node->loop, &parts);

@@ -51,6 +51,12 @@ struct core_replica node_core_replica(struct node *node);
 struct core_output node_core_output(struct node *node);
 struct connections_handler node_connections_handler(struct node *node);
 
+/* node_measure.c; `ctx` is the node. */
+uint64_t node_now_us(void *ctx);
+void node_count_turn(void *ctx, uint64_t took_us);
+void node_count_log_write(void *ctx, uint64_t took_us);
+void node_measure(void *ctx, struct metrics *metrics);
+
 /* node_stop.c */
 void node_signals_open(struct node *node);
 void node_signals_close(struct node *node);

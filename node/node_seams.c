@@ -226,6 +226,8 @@ struct core_output node_core_output(struct node *node)
                                 .read_on = to_read_on,
                                 .close = to_close,
                                 .log = to_log,
+                                .now_us = node_now_us,
+                                .measure = node_measure,
                                 .fatal = on_core_fatal};
 }
 

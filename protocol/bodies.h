@@ -39,6 +39,7 @@ void request_trailer_take(struct field_reader *reader, const struct proto_operat
     X(CLUSTER, cluster)           \
     X(UPGRADE, upgrade)           \
     X(CHANGE, change)             \
+    X(METRICS, metrics)           \
     X(BACKUP, backup)             \
     X(HOLDER, holder)             \
     X(REFUSAL, refusal)

@@ -36,6 +36,7 @@ enum {
 
     PROTO_ACK_RANGES_MAX = 8,                 /* ranges of acknowledged ids in one request */
     PROTO_BACKUP_BYTES_MAX = 128 * 1024,      /* of a snapshot file in one reply: half of the smallest connection-queue-max */
+    PROTO_METRICS_BYTES_MAX = 96 * 1024,      /* of the text of all metrics */
 
     FSM_WINDOW_REPLIES_MAX = 1024,      /* remembered or outstanding requests of one session */
     FSM_ACK_RANGES_MAX = 1024,          /* ranges of acknowledged ids that a session keeps */

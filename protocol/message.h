@@ -154,7 +154,7 @@ union proto_request_body {
     struct proto_cluster_upgrade cluster_upgrade;
     struct proto_cluster_change cluster_change;
     struct proto_cluster_backup cluster_backup;
-    /* session.close, cluster.status, ping and epoch.raise have no fields */
+    /* session.close, cluster.status, node.metrics, ping and epoch.raise have no fields */
 };
 
 /* Request ids, both included. */
@@ -325,6 +325,13 @@ struct proto_change_reply { /* cluster.change, version 2 */
     uint32_t percent;     /* how much of the data it has, if it joins */
     bool done;            /* a directory that joins has its vote then */
 };
+struct proto_metrics_reply { /* node.metrics, version 2 */
+    bool live;                 /* the disk completes its writes */
+    bool ready;                /* it is live, votes, has caught up, and knows a leader */
+    bool leads;                /* it serves clients */
+    struct proto_bytes detail; /* why it is not ready */
+    struct proto_bytes text;   /* for Prometheus; at most PROTO_METRICS_BYTES_MAX */
+};
 struct proto_backup_reply { /* cluster.backup, version 2 */
     uint64_t index;          /* the last log entry that the file contains; 0 without data */
     uint64_t size;           /* of the file; without data: how much of the snapshot the node has written */
@@ -352,6 +359,7 @@ union proto_reply_body {
     struct proto_cluster_reply cluster;
     struct proto_upgrade_reply upgrade;
     struct proto_change_reply change;
+    struct proto_metrics_reply metrics;
     struct proto_backup_reply backup;
     struct proto_holder holder;   /* HELD */
     struct proto_refusal refusal; /* every other status but OK */

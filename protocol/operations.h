@@ -37,6 +37,7 @@
     X(43,   CLUSTER_UPGRADE, "cluster.upgrade",    cluster_upgrade, ADMIN,   LOG,       2)    \
     X(44,   CLUSTER_CHANGE, "cluster.change",    cluster_change,  ADMIN,   LOCAL,     2)    \
     X(45,   CLUSTER_BACKUP, "cluster.backup",      cluster_backup,  ADMIN,   LOCAL,     2)    \
+    X(46,   NODE_METRICS,   "node.metrics",        node_metrics,   ANYONE,   LOCAL,     2)    \
     X(60,   EPOCH_RAISE,    "epoch.raise",         epoch_raise,    INTERNAL, LOG,       1)
 
 enum proto_kind {

@@ -42,6 +42,14 @@ FIELDS(upgrade, struct proto_upgrade_reply, UPGRADE)
     X(flag, done, 2)
 FIELDS(change, struct proto_change_reply, CHANGE)
 
+#define METRICS(X)     \
+    X(flag, live, 2)   \
+    X(flag, ready, 2)  \
+    X(flag, leads, 2)  \
+    X(text, detail, 2) \
+    X(binary, text, 2)
+FIELDS(metrics, struct proto_metrics_reply, METRICS)
+
 #define BACKUP(X)      \
     X(uint, index, 2)  \
     X(uint, size, 2)   \
@@ -285,6 +293,8 @@ enum reply_shape reply_shape_of(enum proto_kind kind, enum proto_status status)
         return REPLY_UPGRADE;
     case PROTO_CLUSTER_CHANGE:
         return REPLY_CHANGE;
+    case PROTO_NODE_METRICS:
+        return REPLY_METRICS;
     case PROTO_CLUSTER_BACKUP:
         return REPLY_BACKUP;
     default:

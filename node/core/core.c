@@ -57,6 +57,7 @@ struct core *core_create(const struct core_options *options, const struct core_r
     cluster_clock_init(&core->clock, options->clock_step_ms_max);
     proposer_init(&core->proposer, options->entries_in_flight_max);
     proto_buffer_init(&core->frame, (size_t)2 * PROTO_FRAME_BODY_BYTES_MAX);
+    proto_buffer_init(&core->counting.text, PROTO_METRICS_BYTES_MAX);
     core->next_due_ms = UINT64_MAX;
     return core;
 }
@@ -88,6 +89,7 @@ void core_free(struct core *core)
     fsm_free(core->fsm);
     fsm_effects_done(&core->effects);
     proto_buffer_done(&core->frame);
+    proto_buffer_done(&core->counting.text);
     free(core);
 }
 
@@ -143,6 +145,7 @@ void core_replica_changed(struct core *core, struct local_time now, enum replica
     core->role = role;
     core->term = term;
     core->leader_id = leader_id;
+    counting_leader(core);
     core->leader_known = false;
     core->dirty = true;
     bool news = leader_moved && leader_id != 0 && leader_id != core->options.node_id;

@@ -26,6 +26,7 @@
 #include "protocol/message.h"
 
 struct core;
+struct metrics;
 
 /* What the core needs of the replica; the real ones forward to replica.h, tests have their own. */
 struct core_replica {
@@ -58,6 +59,10 @@ struct core_output {
                 size_t count);
     /* The process must end (an entry this version does not know, a broken invariant): does not return. */
     void (*fatal)(void *ctx, const char *message);
+    /* For metrics; both may be NULL. The last reading of the clock, in microseconds: called for each request. */
+    uint64_t (*now_us)(void *ctx);
+    /* Before a scrape: set the metrics that only the shell knows. */
+    void (*measure)(void *ctx, struct metrics *metrics);
 };
 
 /* When the invariants of the whole state are checked; the check is linear in the state. */
@@ -146,5 +151,7 @@ struct core_counts {
     uint64_t connections, requests_in_flight, waits, entries_proposed, commands_proposed, reads, refused, events_sent;
 };
 void core_counts(const struct core *core, struct core_counts *ret_counts);
+/* The shell counts here, too. */
+struct metrics *core_metrics(struct core *core);
 
 #endif

@@ -23,6 +23,7 @@ static void sample(struct core *core, uint64_t index)
 {
     if (index % core->options.digest_every_entries == 0) {
         core->digest = (struct core_digest){index, fsm_digest(core->fsm)};
+        counting_digest(core);
     }
 }
 
@@ -33,6 +34,7 @@ static void apply(void *ctx, uint64_t index, uint64_t term, const void *data, si
     LOCKSTEP_ASSERT(index > core->applied_index);
     struct proposed_entry *entry = proposer_match(core, index, term);
     LOCKSTEP_ASSERT(entry == NULL || core->serving);
+    counting_entry(core, entry);
     struct fsm_effects *effects = core->serving ? &core->effects : NULL;
     if (fsm_apply(core->fsm, data, size, effects, &error) != FSM_APPLIED) {
         fatal(core, index, error.detail);
@@ -132,6 +134,13 @@ static void restore_free(void *state)
     free(restore);
 }
 
+static void machine_digest(void *ctx, uint64_t *ret_index, uint64_t *ret_digest)
+{
+    const struct core *core = ctx;
+    *ret_index = core->digest.index;
+    *ret_digest = core->digest.digest;
+}
+
 static uint64_t machine_formation_id(void *ctx)
 {
     return formation_id(ctx);
@@ -166,5 +175,6 @@ struct replica_machine core_machine(struct core *core)
         .restore_free = restore_free,
         .formation_id = machine_formation_id,
         .former = machine_former,
+        .digest = machine_digest,
     };
 }

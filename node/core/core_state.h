@@ -9,6 +9,7 @@
 #include "node/core/core.h"
 #include "node/core/core_connection.h"
 #include "node/core/core_log.h"
+#include "node/core/counting.h"
 #include "node/core/dispatch.h"
 #include "node/core/formation.h"
 #include "node/core/proposer.h"
@@ -71,6 +72,7 @@ struct core {
     struct admission_state_max state_max;
     struct rate_window admin; /* an administrator's operations that were accepted */
     uint64_t events_sent;
+    struct counting counting;
 
     struct proto_buffer frame; /* the frame that is being made */
     struct proto_rows rows;    /* of the query that is being answered */

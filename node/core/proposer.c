@@ -314,6 +314,7 @@ static void entry_sent(struct core *core, struct proposed_entry *entry, uint64_t
     struct proposer *proposer = &core->proposer;
     entry->index = index;
     entry->term = term;
+    entry->proposed_us = counting_now_us(core);
     for (uint32_t i = 0; i < entry->count; i++) {
         struct request *request = queue_take(proposer);
         LOCKSTEP_ASSERT(request == entry->requests[i]); /* P1 */

@@ -39,6 +39,7 @@ struct proposed_entry {
     uint64_t index;
     uint64_t term;
     struct cluster_time time;
+    uint64_t proposed_us;      /* counting_now_us() */
     bool forms;                /* its only command is the node's own */
     struct request **requests; /* by command index; NULL once it has its end or waits */
     uint32_t count;

@@ -57,6 +57,9 @@ static uint64_t answer(struct core *core, struct local_time now, struct request 
         request_forget(core, request);
     } else if (request->message.kind == PROTO_CLUSTER_STATUS) {
         cluster_status_answer(core, request);
+    } else if (request->message.kind == PROTO_NODE_METRICS) {
+        node_metrics_answer(core, request);
+        return READS_WORK_PER_TURN; /* one in a turn */
     } else if (request->message.kind == PROTO_CLUSTER_TRANSFER) {
         answer_transfer(core, now, request);
     } else if (request->message.kind == PROTO_CLUSTER_CHANGE) {

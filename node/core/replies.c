@@ -40,6 +40,7 @@ uint64_t answer_leader_id(const struct core *core)
 
 void answer_reply(struct core *core, struct core_connection *connection, const struct proto_reply *reply)
 {
+    core->counting.metrics.refused_total[reply->status] += reply->status != PROTO_STATUS_OK;
     if (connection->dead) {
         return;
     }

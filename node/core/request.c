@@ -110,6 +110,7 @@ struct request *request_create(struct core *core, struct core_connection *connec
     request->body_bytes = body.size;
     request->next = NULL;
     request->received_ms = core->now.ms;
+    request->received_us = counting_now_us(core);
     request->read_id = 0;
     request->reserved = false;
     request->state = REQUEST_FREE;
@@ -176,6 +177,7 @@ static void log_admin_answer(struct core *core, const struct request *request,
 
 void request_answer(struct core *core, struct request *request, const struct proto_reply *reply)
 {
+    counting_request(core, request);
     LOCKSTEP_ASSERT(request->state != REQUEST_FREE);
     log_admin_answer(core, request, reply);
     /* The strings of a reply may point into the request's body, so it goes only after the bytes are out; and the

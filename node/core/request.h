@@ -55,6 +55,7 @@ struct request {
     struct request *connection_previous;
     struct core_table_node wait_node;   /* WAITING: in the table of waits */
     uint64_t received_ms;               /* local time */
+    uint64_t received_us;               /* counting_now_us() */
     uint64_t read_id;                   /* READING: the proof that it shares; 0 before it is asked for */
     bool reserved;                      /* it has the reserved room of its connection (admission_limit L3) */
     uint8_t digest[PROTO_DIGEST_BYTES]; /* of the secret, if the operation carries one */

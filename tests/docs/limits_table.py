@@ -62,6 +62,7 @@ MESSAGE = [
     ("Holders, and waiters, that `lock.get` shows", "PROTO_STATUS_HOLDERS_MAX",
      "it shows the first ones, and counts all"),
     ("Bytes of a backup in one reply", "PROTO_BACKUP_BYTES_MAX", ""),
+    ("Bytes of the metrics of a node", "PROTO_METRICS_BYTES_MAX", ""),
     ("Bytes of a refusal's detail", "PROTO_DETAIL_BYTES_MAX", ""),
     ("Bytes of an address", "PROTO_ADDRESS_BYTES_MAX", ""),
 ]

@@ -174,6 +174,9 @@ static void fill_body(struct input *input, const struct proto_request *request, 
         body->change.percent = input_below(input, 102);
         body->change.done = input_below(input, 2) == 1;
         break;
+    case REPLY_METRICS:
+        body->metrics = (struct proto_metrics_reply){.live = true, .text = text("lockstep_leader 0\n")};
+        break;
     case REPLY_BACKUP:
         body->backup.index = number(input, 7);
         body->backup.size = number(input, 100);

@@ -437,6 +437,10 @@ static void make_done(struct arbitrary *a, struct proto_reply *reply)
     case PROTO_CLUSTER_CHANGE:
         reply->body.change = (struct proto_change_reply){any(a), any32(a), coin(a)};
         break;
+    case PROTO_NODE_METRICS:
+        reply->body.metrics = (struct proto_metrics_reply){within(a, 0, 1), within(a, 0, 1), within(a, 0, 1), owner_of(a),
+                                                           binary_of(a, PROTO_VALUE_BYTES_MAX)};
+        break;
     case PROTO_CLUSTER_BACKUP:
         reply->body.backup =
             (struct proto_backup_reply){.index = any(a), .size = any(a), .data = binary_of(a, PROTO_VALUE_BYTES_MAX), .pause_ms = any(a)};

@@ -216,6 +216,13 @@ static void render_done(struct proto_buffer *text, uint64_t version, const struc
         render_uint(text, "percent", reply->body.change.percent);
         render_bool(text, "done", reply->body.change.done);
         break;
+    case PROTO_NODE_METRICS:
+        render_bool(text, "live", reply->body.metrics.live);
+        render_bool(text, "ready", reply->body.metrics.ready);
+        render_bool(text, "leads", reply->body.metrics.leads);
+        render_text(text, "detail", reply->body.metrics.detail);
+        render_binary(text, "text", reply->body.metrics.text);
+        break;
     case PROTO_CLUSTER_BACKUP:
         render_uint(text, "index", reply->body.backup.index);
         render_uint(text, "size", reply->body.backup.size);
