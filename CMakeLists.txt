@@ -4,7 +4,8 @@ cmake_minimum_required(VERSION 3.25)
 
 project(lockstep VERSION 0.1.0 LANGUAGES C DESCRIPTION "A lock service: fenced locks, leases and queues over Raft")
 
-list(APPEND CMAKE_MODULE_PATH "${CMAKE_CURRENT_SOURCE_DIR}/deploy/cmake")
+# In front, because a project that includes this one may have modules of the same names.
+list(PREPEND CMAKE_MODULE_PATH "${CMAKE_CURRENT_SOURCE_DIR}/deploy/cmake")
 
 include(Options)
 include(Dependencies)
@@ -22,24 +23,28 @@ lockstep_folders(
     protocol
     protocol/access
     protocol/stream
-    raft_fsm
-    node/base
-    node/metrics
-    node/storage
-    node/sockets
-    node/peers
-    node/replica
-    node/settings
-    node/access
-    node/core
-    node/recovery
-    node
     client/core
-    client
-    client/cli
-    client/examples
-    http
-    guards)
+    client)
+
+if(LOCKSTEP_PROGRAMS)
+    lockstep_folders(
+        raft_fsm
+        node/base
+        node/metrics
+        node/storage
+        node/sockets
+        node/peers
+        node/replica
+        node/settings
+        node/access
+        node/core
+        node/recovery
+        node
+        client/cli
+        client/examples
+        http
+        guards)
+endif()
 
 if(LOCKSTEP_TESTS)
     lockstep_folders(

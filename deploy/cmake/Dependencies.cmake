@@ -1,8 +1,9 @@
 # What comes from outside, all through pkg-config, each as an imported target PkgConfig::<name>:
 #
-#   uv lz4 msgpack raft jansson xxhash crypto ssl microhttpd   always
-#   systemd                                             if LOCKSTEP_SYSTEMD; LOCKSTEP_HAVE_SYSTEMD says so
-#   cmocka                                              if LOCKSTEP_TESTS
+#   uv lz4 msgpack xxhash crypto ssl  always
+#   raft jansson microhttpd           if LOCKSTEP_PROGRAMS
+#   systemd                           if also LOCKSTEP_SYSTEMD; LOCKSTEP_HAVE_SYSTEMD says so
+#   cmocka                            if LOCKSTEP_TESTS
 #
 # deploy/install-deps installs them.
 
@@ -32,27 +33,35 @@ set(lockstep_missing "")
 lockstep_dependency(uv libuv>=1.44)
 lockstep_dependency(lz4 liblz4)
 lockstep_dependency(msgpack msgpack-c msgpack) # Debian 13 says msgpack-c, Debian 12 says msgpack
-lockstep_dependency(raft raft)
-lockstep_dependency(jansson jansson)
 lockstep_dependency(xxhash libxxhash)
 lockstep_dependency(crypto libcrypto>=3.0)
 lockstep_dependency(ssl openssl>=3.0) # libssl and libcrypto
-lockstep_dependency(microhttpd libmicrohttpd>=0.9.75)
+if(LOCKSTEP_PROGRAMS)
+    lockstep_dependency(raft raft)
+    lockstep_dependency(jansson jansson)
+    lockstep_dependency(microhttpd libmicrohttpd>=0.9.75)
+endif()
 if(LOCKSTEP_TESTS)
     lockstep_dependency(cmocka cmocka>=1.1.5)
 endif()
-if(LOCKSTEP_SYSTEMD STREQUAL "ON")
+if(LOCKSTEP_PROGRAMS AND LOCKSTEP_SYSTEMD STREQUAL "ON")
     lockstep_dependency(systemd libsystemd)
-elseif(LOCKSTEP_SYSTEMD STREQUAL "AUTO")
+elseif(LOCKSTEP_PROGRAMS AND LOCKSTEP_SYSTEMD STREQUAL "AUTO")
     pkg_search_module(systemd QUIET IMPORTED_TARGET libsystemd)
     if(NOT systemd_FOUND)
         message(STATUS "libsystemd is not there (libsystemd-dev, see deploy/install-deps): lockstepd will not tell systemd \
-that it is ready, and deploy/lockstepd.service wants that; docs/operations.md says what to change in it")
+that it is ready, and deploy/lockstepd.service wants that; docs/install.md says what to change in it")
     endif()
 endif()
 if(lockstep_missing)
     list(JOIN lockstep_missing ", " lockstep_missing)
+    if(NOT LOCKSTEP_PROGRAMS)
+        lockstep_refuse("pkg-config does not find ${lockstep_missing}: docs/install.md lists the packages.")
+    endif()
     lockstep_refuse("pkg-config does not find ${lockstep_missing}: run deploy/install-deps.")
+endif()
+if(NOT LOCKSTEP_PROGRAMS)
+    return()
 endif()
 set(LOCKSTEP_HAVE_SYSTEMD "${systemd_FOUND}")
 
@@ -64,6 +73,10 @@ set(lockstep_raft_reason
 what it acknowledged), but")
 if(raft_VERSION VERSION_LESS 0.22.1 OR raft_VERSION VERSION_GREATER_EQUAL 0.23)
     lockstep_refuse("${lockstep_raft_reason} pkg-config finds ${raft_VERSION}: run deploy/install-deps.")
+endif()
+if(LOCKSTEP_STATIC_RAFT)
+    find_library(lockstep_raft_archive libraft.a HINTS ${raft_LIBRARY_DIRS} REQUIRED)
+    set_target_properties(PkgConfig::raft PROPERTIES INTERFACE_LINK_LIBRARIES "${lockstep_raft_archive}")
 endif()
 include(CheckCSourceCompiles)
 set(CMAKE_REQUIRED_LIBRARIES PkgConfig::raft)

@@ -5,7 +5,7 @@
 #       made by lockstep_library(), and installs them. NEEDS names the dependencies (uv, lz4, ...; see
 #       Dependencies.cmake) that a program which links the static library has to link as well. For example:
 #
-#       lockstep_public_library(PARTS lockstep_client lockstep_protocol HEADER include/lockstep.h NEEDS uv lz4 msgpack)
+#       lockstep_public_library(PARTS lockstep_client lockstep_protocol HEADER include/lockstep.h NEEDS uv lz4)
 #
 # Programs of this repository that use the library as strangers do link liblockstep and include <lockstep.h>.
 # Only what the header marks for export is visible, in the shared library and in the static one: an archive of the parts'
@@ -45,11 +45,13 @@ function(lockstep_public_library)
         list(APPEND objects "$<TARGET_OBJECTS:${part}>")
     endforeach()
     set(needed_libraries "")
+    set(needed_files "")
     foreach(need IN LISTS ARG_NEEDS)
         if(NOT ${need}_FOUND)
             lockstep_refuse("lockstep_public_library: NEEDS names \"${need}\", which is no dependency.")
         endif()
         list(APPEND needed_libraries ${${need}_LIBRARIES})
+        list(APPEND needed_files ${${need}_LINK_LIBRARIES})
     endforeach()
     list(APPEND needed_libraries pthread)
     list(REMOVE_DUPLICATES needed_libraries)
@@ -68,12 +70,18 @@ function(lockstep_public_library)
     endforeach()
     # The parts for what they link in turn; their own objects are all there already and are not taken twice.
     target_link_libraries(liblockstep PRIVATE ${ARG_PARTS})
-    target_link_options(liblockstep PRIVATE $<$<NOT:$<OR:$<BOOL:${LOCKSTEP_ASAN}>,$<BOOL:${LOCKSTEP_TSAN}>>>:-Wl,--no-undefined>)
+    # A sanitizer leaves symbols undefined, and another project may use one.
+    if(PROJECT_IS_TOP_LEVEL AND NOT LOCKSTEP_ASAN AND NOT LOCKSTEP_TSAN)
+        target_link_options(liblockstep PRIVATE -Wl,--no-undefined)
+    endif()
+    add_dependencies(liblockstep_static ${ARG_PARTS})
     target_link_libraries(liblockstep_static INTERFACE
-        "$<BUILD_INTERFACE:${ARG_PARTS}>" "$<INSTALL_INTERFACE:${needed_libraries}>")
+        "$<BUILD_INTERFACE:${needed_files};pthread>" "$<INSTALL_INTERFACE:${needed_libraries}>")
     set_target_properties(liblockstep PROPERTIES
         VERSION "${PROJECT_VERSION}" SOVERSION "${lockstep_soversion}" EXPORT_NAME lockstep)
     set_target_properties(liblockstep_static PROPERTIES EXPORT_NAME lockstep_static)
+    add_library(Lockstep::lockstep ALIAS liblockstep)
+    add_library(Lockstep::lockstep_static ALIAS liblockstep_static)
     lockstep_install_library("${ARG_HEADER}" "${needed_libraries}")
 endfunction()
 

@@ -65,9 +65,14 @@ file(REMOVE_RECURSE "${PROJECT_BINARY_DIR}/include")
 
 # Add each of the folders that has a CMakeLists.txt.
 function(lockstep_folders)
+    # CMake installs nothing of such a folder, and builds only the targets that others need.
+    set(on_demand "")
+    if(NOT LOCKSTEP_INSTALL)
+        set(on_demand EXCLUDE_FROM_ALL)
+    endif()
     foreach(folder IN LISTS ARGN)
         if(EXISTS "${PROJECT_SOURCE_DIR}/${folder}/CMakeLists.txt")
-            add_subdirectory("${folder}")
+            add_subdirectory("${folder}" ${on_demand})
         endif()
         # Joining the build later must reconfigure it, also when the file appears after this run.
         if(IS_DIRECTORY "${PROJECT_SOURCE_DIR}/${folder}")
@@ -79,11 +84,17 @@ endfunction()
 # An installation copies file by file, and would end at the first that was not built. So the target "installed" builds all of
 # them, and an installation first looks whether they are there.
 function(lockstep_installation_begin)
+    if(NOT PROJECT_IS_TOP_LEVEL)
+        return()
+    endif()
     install(SCRIPT "${PROJECT_BINARY_DIR}/check-installed.cmake")
     add_custom_target(installed)
 endfunction()
 
 function(lockstep_installs)
+    if(NOT PROJECT_IS_TOP_LEVEL)
+        return()
+    endif()
     add_dependencies(installed ${ARGN})
     foreach(target IN LISTS ARGN)
         set_property(GLOBAL APPEND PROPERTY lockstep_installed_files "$<TARGET_FILE:${target}>")

@@ -1,7 +1,15 @@
 # The options, and the contradictions between them: each stops the configuration with one sentence.
 
-option(LOCKSTEP_WERROR "Treat compiler warnings as errors" ON)
-option(LOCKSTEP_TESTS "Build the tests" ON)
+# Inside another project (FetchContent, add_subdirectory), the default is the library alone.
+option(LOCKSTEP_PROGRAMS "Build the server and the command line too" ${PROJECT_IS_TOP_LEVEL})
+option(LOCKSTEP_INSTALL "Let cmake --install install Lockstep" ${PROJECT_IS_TOP_LEVEL})
+option(LOCKSTEP_WERROR "Treat compiler warnings as errors" ${PROJECT_IS_TOP_LEVEL})
+set(lockstep_can_test OFF)
+if(PROJECT_IS_TOP_LEVEL AND LOCKSTEP_PROGRAMS)
+    set(lockstep_can_test ON)
+endif()
+option(LOCKSTEP_TESTS "Build the tests" ${lockstep_can_test})
+option(LOCKSTEP_STATIC_RAFT "Link libraft statically" OFF)
 option(LOCKSTEP_ASAN "Build with the address, leak and undefined behaviour sanitizers" OFF)
 option(LOCKSTEP_TSAN "Build with the thread sanitizer" OFF)
 option(LOCKSTEP_FUZZ "Build the fuzz targets with libFuzzer (clang only)" OFF)
@@ -44,9 +52,21 @@ endif()
 if(NOT LOCKSTEP_SYSTEMD MATCHES "^(AUTO|ON|OFF)$")
     lockstep_refuse("LOCKSTEP_SYSTEMD is AUTO, ON or OFF, not \"${LOCKSTEP_SYSTEMD}\".")
 endif()
+if(PROJECT_IS_TOP_LEVEL AND NOT LOCKSTEP_INSTALL)
+    lockstep_refuse("LOCKSTEP_INSTALL=OFF is only for Lockstep inside another project.")
+endif()
+if(LOCKSTEP_TESTS AND NOT lockstep_can_test)
+    lockstep_refuse("LOCKSTEP_TESTS needs LOCKSTEP_PROGRAMS=ON, and Lockstep as the top-level project.")
+endif()
+
+# The cache and the build type belong to the top-level project.
+if(NOT PROJECT_IS_TOP_LEVEL)
+    return()
+endif()
 
 # An option that does not exist is a misspelt one, and would silently be ignored.
 set(lockstep_known_options
+    LOCKSTEP_PROGRAMS LOCKSTEP_INSTALL LOCKSTEP_STATIC_RAFT
     LOCKSTEP_WERROR LOCKSTEP_TESTS LOCKSTEP_ASAN LOCKSTEP_TSAN LOCKSTEP_FUZZ LOCKSTEP_COVERAGE LOCKSTEP_SYSTEMD)
 get_cmake_property(lockstep_cache_variables CACHE_VARIABLES)
 foreach(variable IN LISTS lockstep_cache_variables)

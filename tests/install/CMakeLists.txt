@@ -3,4 +3,7 @@ if(TARGET liblockstep AND NOT LOCKSTEP_ASAN AND NOT LOCKSTEP_TSAN AND NOT LOCKST
     lockstep_command_test(install
         COMMAND "${CMAKE_CURRENT_SOURCE_DIR}/install" "${CMAKE_BINARY_DIR}" "${CMAKE_C_COMPILER}"
         LABELS install TIMEOUT 300)
+    lockstep_command_test(library_alone
+        COMMAND "${CMAKE_CURRENT_SOURCE_DIR}/library_alone" "${CMAKE_BINARY_DIR}" "${CMAKE_C_COMPILER}"
+        LABELS install TIMEOUT 300)
 endif()
