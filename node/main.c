@@ -9,6 +9,7 @@
 #include "node/recovery/recovery.h"
 #include "node/settings/config.h"
 #include "node/base/logger.h"
+#include "node/certificates.h"
 #include "node/node.h"
 #include "node/base/slice.h"
 #include "node/base/temporary.h"
@@ -157,6 +158,10 @@ int main(int argc, char **argv)
         return (int)written();
     }
     if (action == CONFIG_CHECK) {
+        char why[TLS_MESSAGE_BYTES];
+        if (errors.count == 0 && !certificates_check(&config, why)) {
+            config_error(&errors, "%s", why);
+        }
         return (int)check(&config, &errors);
     }
     struct logger logger = {

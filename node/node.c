@@ -172,6 +172,7 @@ static enum node_exit clients_open(struct node *node)
         .frame_timeout_ms = (unsigned)config->frame_timeout,
         .drain_timeout_ms = DRAIN_TIMEOUT_MS,
         .tcp_timeout_ms = (unsigned)config->client_tcp_timeout,
+        .security = certificates_security(node->certificates),
         .cluster_id = config->cluster.id,
         .node_id = config->node_id,
     };
@@ -205,6 +206,7 @@ static void core_open(struct node *node)
     options.hello_timeout_ms = (unsigned)config->hello_timeout;
     options.digest_every_entries = (unsigned)config->digest_every;
     options.check_invariants = (enum core_check)config->check_invariants;
+    options.tls = config->tls != CONFIG_TLS_OFF;
     node->core = core_create(&options, &replica, &output);
     LOCKSTEP_ASSERT(node->core != NULL);
     disk_real_observe(node->disk, node_count_log_write, node);
@@ -221,6 +223,7 @@ static enum node_exit link_open(struct node *node)
         .queue_bytes_max = config->peer_queue_bytes,
         .connect_timeout_ms = (unsigned)config->peer_connect_timeout,
         .user_timeout_ms = (unsigned)config->peer_tcp_timeout,
+        .security = certificates_security(node->certificates),
     };
     node->link = peer_link_open(&node->uv, &options, &callbacks, node->message, sizeof(node->message));
     return node->link != NULL ? NODE_EXIT_OK : NODE_EXIT_ADDRESS;
@@ -410,6 +413,9 @@ enum node_exit node_run(const struct config *config, struct logger *logger)
     node.loop = loop_create(&node.uv);
     node_signals_open(&node);
 
+    if ((code = certificates_open(&node.uv, config, logger, &node.certificates, node.message)) != NODE_EXIT_OK) {
+        goto close_loop;
+    }
     if ((code = disk_open(&node)) != NODE_EXIT_OK) {
         goto close_loop;
     }
@@ -441,6 +447,7 @@ close_core:
 close_disk:
     disk_real_close(node.disk, on_part_closed, NULL);
 close_loop:
+    certificates_close(node.certificates);
     node_signals_close(&node);
     loop_free(node.loop);
     node.code = code;

@@ -4,6 +4,7 @@
 
 #include <uv.h>
 
+#include "node/certificates.h"
 #include "node/sockets/connection.h"
 #include "node/core/core.h"
 #include "node/sockets/listener.h"
@@ -29,6 +30,7 @@ struct node {
     uv_loop_t uv;
     struct loop *loop;
     uv_signal_t signals[NODE_SIGNALS_COUNT];
+    struct certificates *certificates; /* NULL: tls = off */
     struct disk *disk;
     struct listener *listener; /* NULL once closed */
     struct connections *connections;

@@ -245,6 +245,12 @@ static void on_opened(void *ctx, uint64_t connection, const char *name)
     core_connection_opened(node->core, loop_now(node->loop), connection, name);
 }
 
+static void on_secured(void *ctx, uint64_t connection, const char *names)
+{
+    struct node *node = ctx;
+    core_connection_secured(node->core, connection, names);
+}
+
 static void on_closed(void *ctx, uint64_t connection)
 {
     struct node *node = ctx;
@@ -274,6 +280,7 @@ struct connections_handler node_connections_handler(struct node *node)
     return (struct connections_handler){.ctx = node,
                                         .now = now_of,
                                         .opened = on_opened,
+                                        .secured = on_secured,
                                         .closed = on_closed,
                                         .receive = on_receive,
                                         .bad_frame = on_bad_frame,

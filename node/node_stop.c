@@ -61,7 +61,9 @@ static void on_signal(uv_signal_t *handle, int number)
 {
     struct node *node = handle->data;
     size_t which = (size_t)(handle - node->signals);
-    if (!signals[which].ends) {
+    if (number == SIGHUP && node->certificates != NULL) {
+        certificates_reload(node->certificates);
+    } else if (!signals[which].ends) {
         LOGGER_EVENT(
             node->logger, LOGGER_INFO, "signal_ignored", LOGGER_TEXT("signal", signals[which].name),
             LOGGER_TEXT("why", "the log goes to standard error, and settings are read only at the start"));

@@ -314,6 +314,11 @@ void config_check(struct config *config, struct config_errors *errors)
         config_error(errors, "%s: --dev runs a single node; allowed: one of the two",
                      place(config, CONFIG_KEY_peers, where));
     }
+    if (config->tls != CONFIG_TLS_OFF) {
+        check_required(config, CONFIG_KEY_tls_certificate, errors);
+        check_required(config, CONFIG_KEY_tls_key, errors);
+        check_required(config, CONFIG_KEY_tls_ca, errors);
+    }
     check_times(config, errors);
     check_state(config, errors);
     check_peers(config, errors);
@@ -353,6 +358,9 @@ static void doubt_address(const struct config *config, enum config_key key, cons
 
 void config_doubts(const struct config *config, struct config_errors *ret_doubts)
 {
+    if (config->tls == CONFIG_TLS_OFF && config->tls_certificate.text[0] != '\0') {
+        config_error(ret_doubts, "tls-certificate is set, but tls is off: set tls to accept or require");
+    }
     for (unsigned i = 0; i < config->peers.count; i++) {
         const struct replica_member *member = &config->peers.members[i];
         if (member->node_id == config->node_id) {

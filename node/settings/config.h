@@ -36,12 +36,15 @@ struct config_peers {
     unsigned count;                                     /* 0: not set */
 };
 
+enum config_tls { CONFIG_TLS_OFF, CONFIG_TLS_ACCEPT, CONFIG_TLS_REQUIRE };
+
 typedef uint64_t config_type_NUMBER;
 typedef uint64_t config_type_DURATION; /* milliseconds */
 typedef uint64_t config_type_SIZE;     /* bytes */
 typedef uint64_t config_type_CHECK;    /* enum core_check */
 typedef uint64_t config_type_LEVEL;    /* enum logger_level */
 typedef uint64_t config_type_FORMAT;   /* enum logger_format */
+typedef uint64_t config_type_TLS;      /* enum config_tls */
 typedef struct config_text config_type_PATH;
 typedef struct config_text config_type_ADDRESS;
 typedef struct config_cluster config_type_CLUSTER;

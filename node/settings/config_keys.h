@@ -4,7 +4,7 @@
  *  field      member of struct config; its unit is that of the type
  *  name       key in the file; flag --<name>; environment variable LOCKSTEPD_<NAME>, dashes as underscores
  *  section    the file's section
- *  type       NUMBER; DURATION (milliseconds); SIZE (bytes); CHECK, LEVEL, FORMAT (a choice); PATH; ADDRESS; CLUSTER; PEERS
+ *  type       NUMBER; DURATION (milliseconds); SIZE (bytes); CHECK, LEVEL, FORMAT, TLS (a choice); PATH; ADDRESS; CLUSTER; PEERS
  *  default    as it would be written; "" where there is none
  *  min, max   in the type's unit; of an ADDRESS, min is the port if none is written; 0, 0 where they mean nothing
  *  help       whole sentences; the first is what --help shows first */
@@ -15,6 +15,7 @@
     X("node", "Identity and data of this node.")                                                                    \
     X("clients", "Client connections and their limits.")                                                            \
     X("replication", "Connections between the nodes, elections, and the log.")                                      \
+    X("tls", "Encryption, and the identities of nodes and clients.")                                                \
     X("proposals", "How requests are batched into log entries. The defaults suit nearly everyone.")                 \
     X("log", "Log messages on standard error, one line per event.")
 
@@ -116,6 +117,17 @@
       "Timeout for one attempt to connect to another node.")                                                        \
     X(peer_tcp_timeout, "peer-tcp-timeout", "replication", DURATION, "1500ms", 50, CONFIG_MINUTE,                   \
       "TCP_USER_TIMEOUT between nodes: how long sent data may stay unacknowledged.")                                \
+                                                                                                                    \
+    X(tls, "tls", "tls", TLS, "off", 0, 0,                                                                          \
+      "Whether clients and other nodes connect with TLS 1.3. accept also allows plain connections, so that a "      \
+      "running cluster can switch to TLS. Only require protects the cluster.")                                      \
+    X(tls_certificate, "tls-certificate", "tls", PATH, "", 0, 0,                                                    \
+      "PEM file with this node's certificate, followed by its intermediate CAs. The node reads the three files "    \
+      "again every minute and on SIGHUP.")                                                                          \
+    X(tls_key, "tls-key", "tls", PATH, "", 0, 0,                                                                    \
+      "PEM file with the private key of tls-certificate, without a passphrase.")                                    \
+    X(tls_ca, "tls-ca", "tls", PATH, "", 0, 0,                                                                      \
+      "PEM file with the CAs that issue the certificates of nodes and clients.")                                    \
                                                                                                                     \
     X(proposals_in_flight, "proposals-in-flight", "proposals", NUMBER, "4", 1, 64,                                  \
       "Maximum number of log entries proposed and not yet committed. Meanwhile, new requests gather for the "       \

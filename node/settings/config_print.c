@@ -23,6 +23,12 @@ static const char *sample_value(enum config_key key)
         return "1";
     case CONFIG_KEY_cluster:
         return "example";
+    case CONFIG_KEY_tls_certificate:
+        return "/etc/lockstep/tls/node.crt";
+    case CONFIG_KEY_tls_key:
+        return "/etc/lockstep/tls/node.key";
+    case CONFIG_KEY_tls_ca:
+        return "/etc/lockstep/tls/ca.crt";
     case CONFIG_KEY_data_dir:
         return "/var/lib/lockstep";
     case CONFIG_KEY_peers:

@@ -28,6 +28,7 @@ static const struct unit size_units[] = {
 static const struct unit no_units[] = {{"", 1}, {NULL, 0}};
 
 static const char *const level_names[] = {"error", "warning", "info", "debug", NULL};
+static const char *const tls_names[] = {"off", "accept", "require", NULL};
 static const char *const format_names[] = {"logfmt", "json", NULL};
 static const char *const check_names[] = {"off", "sampled", "always", NULL};
 
@@ -207,6 +208,7 @@ static void choice_allowed(const char *const *names, char *ret_text, size_t size
 CHOICE(CHECK, check_names)
 CHOICE(LEVEL, level_names)
 CHOICE(FORMAT, format_names)
+CHOICE(TLS, tls_names)
 
 /* ---- texts ---- */
 
