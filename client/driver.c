@@ -441,6 +441,8 @@ static void driver_free(struct driver *driver)
     lsc_core_free(driver->core);
     proto_buffer_done(&driver->out);
     options_done(&driver->options);
+    client_identity_close(driver->identity);
+    explicit_bzero(driver->password, sizeof(driver->password));
     (void)pthread_cond_destroy(&driver->event_done);
     (void)pthread_mutex_destroy(&driver->mutex);
     free(driver);
@@ -468,11 +470,19 @@ int driver_create(uv_loop_t *loop, struct client_options *options, struct driver
     driver->options = *options;
     driver->options.config.endpoints = driver->options.endpoints; /* the copies in their new place */
     driver->options.config.owner = driver->options.owner;
-    options->text = NULL;
+    driver->options.config.password = driver->password;
+    options->text = options->identity = NULL;
     struct lsc_output output = {driver,      want_connect,  want_send,    want_close,
                                 fill_random, want_greeting, on_hold_lost, on_session_lost, on_limited};
     driver->core = lsc_core_create(&driver->options.config, &output, driver_now(driver));
-    int result = driver->core == NULL ? result_set(LOCKSTEP_NO_MEMORY, "no memory for a client") : open_handles(driver);
+    int result = driver->core == NULL ? result_set(LOCKSTEP_NO_MEMORY, "no memory for a client") : LOCKSTEP_OK;
+    if (result == LOCKSTEP_OK && driver->options.identity[0] != '\0') {
+        /* A probe works as long as the client that it serves. */
+        result = client_identity_open(driver->options.identity, driver->options.config.pinned, &driver->identity);
+    }
+    if (result == LOCKSTEP_OK) {
+        result = open_handles(driver);
+    }
     if (result != LOCKSTEP_OK) {
         driver_free(driver);
         return result;

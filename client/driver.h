@@ -10,7 +10,9 @@
  *      their reasons came up, never from within a call of the library.
  *  D3  A driver lives until its handles are closed, its owner has let it go and no lock refers to it.
  *  D4  In a child process of fork(), an inherited driver is not locked and its core not called: a thread that does not
- *      exist there may have the mutex, and the session and the connection are the parent's. */
+ *      exist there may have the mutex, and the session and the connection are the parent's.
+ *  D5  With an identity, the core hears of a connection only after TLS has proved that it leads to a node. So nobody else
+ *      gets the password. */
 #ifndef LOCKSTEP_CLIENT_DRIVER_H
 #define LOCKSTEP_CLIENT_DRIVER_H
 
@@ -19,6 +21,7 @@
 #include <sys/queue.h>
 #include <uv.h>
 
+#include "client/client_identity.h"
 #include "client/core/client_core.h"
 #include "client/core/options.h"
 #include "client/core/result.h"
@@ -54,6 +57,8 @@ struct driver {
     struct client_options options;
     struct lsc_core *core;
     struct steady_clock clock;
+    struct client_identity *identity;             /* NULL: no TLS */
+    char password[CLIENT_PASSWORD_BYTES_MAX + 1]; /* for the next hello */
 
     uv_loop_t *loop;
     pthread_t loop_thread;

@@ -1,4 +1,4 @@
-/* Owns the socket: resolves, connects, reads, writes. One link is one attempt at one endpoint; the core makes another when
+/* Owns the stream: resolves, connects, reads, writes. One link is one attempt at one endpoint; the core makes another when
  * this one ends. A link that was dropped lives on by itself until libuv has called everything back. */
 #include <netinet/in.h>
 #include <netinet/tcp.h>
@@ -9,8 +9,10 @@
 
 #include "client/driver.h"
 #include "protocol/assert.h"
+#include "protocol/stream/node_uri.h"
+#include "protocol/stream/stream.h"
 
-enum { READ_BYTES = 16 * 1024, USER_TIMEOUT_MS_MIN = 100 };
+enum { USER_TIMEOUT_MS_MIN = 100 };
 /* What a link adds to driver.fruitless, and from where on a name's addresses are doubted. */
 enum { FRUITLESS_UNHEARD = 2, FRUITLESS_UNLED = 1, FRUITLESS_DOUBT = 2 };
 
@@ -20,52 +22,27 @@ struct link {
     bool connected;
     bool heard;   /* something came, */
     bool led;     /* from a node that leads */
-    bool has_tcp; /* `tcp` is open, or closing */
     bool resolving;
-    uv_tcp_t tcp;
-    uv_connect_t connect;
+    struct stream_group *buffers;
+    struct stream *stream; /* open or closing; else NULL */
     uv_getaddrinfo_t resolve;
     struct addrinfo *found; /* by name: the addresses, */
     struct addrinfo *first; /* the one that was tried first, */
     struct addrinfo *next;  /* and the one to try next; NULL: all were */
-    char read_buffer[READ_BYTES]; /* libuv fills it and hands it to on_read() at once; what is more comes with the next read */
-};
-
-struct write {
-    uv_write_t request;
-    struct link *link;
-    char data[];
 };
 
 /* ---- the end of a link ---- */
 
 static void link_free_if_done(struct link *link)
 {
-    if (link->current || link->has_tcp || link->resolving) {
+    if (link->current || link->stream != NULL || link->resolving) {
         return;
     }
     struct driver *driver = link->driver;
     uv_freeaddrinfo(link->found);
+    stream_group_free(link->buffers);
     free(link);
     driver->links--;
-}
-
-static void on_tcp_closed(uv_handle_t *handle)
-{
-    struct link *link = handle->data;
-    struct driver *driver = link->driver;
-    (void)pthread_mutex_lock(&driver->mutex);
-    link->has_tcp = false;
-    link_free_if_done(link);
-    (void)pthread_mutex_unlock(&driver->mutex);
-    driver_turn(driver);
-}
-
-static void close_tcp(struct link *link)
-{
-    if (link->has_tcp && !uv_is_closing((uv_handle_t *)&link->tcp)) {
-        uv_close((uv_handle_t *)&link->tcp, on_tcp_closed);
-    }
 }
 
 static void link_drop(struct driver *driver)
@@ -83,7 +60,9 @@ static void link_drop(struct driver *driver)
     if (link->resolving) {
         (void)uv_cancel((uv_req_t *)&link->resolve); /* too late for that is fine: its callback comes in any case */
     }
-    close_tcp(link);
+    if (link->stream != NULL) {
+        stream_close(link->stream);
+    }
     link_free_if_done(link);
 }
 
@@ -95,7 +74,7 @@ static bool link_is_heard(const struct link *link)
 }
 
 /* It ended by itself: the core hears of it. */
-static void link_fail(struct link *link, const char *why)
+static void link_end(struct link *link, int result, const char *why)
 {
     struct driver *driver = link->driver;
     if (!link_is_heard(link)) {
@@ -103,33 +82,29 @@ static void link_fail(struct link *link, const char *why)
     }
     link_drop(driver);
     proto_buffer_clear(&driver->out);
-    lsc_core_disconnected(driver->core, driver_now(driver), why);
+    lsc_core_rejected(driver->core, driver_now(driver), result, why);
 }
 
-/* ---- reading and writing ---- */
-
-static void on_alloc(uv_handle_t *handle, size_t suggested, uv_buf_t *buffer)
+static void link_fail(struct link *link, const char *why)
 {
-    struct link *link = handle->data;
-    (void)suggested;
-    /* Without room nothing is read: in a child process it is the parent's. */
-    unsigned size = driver_is_inherited(link->driver) ? 0 : sizeof(link->read_buffer);
-    *buffer = uv_buf_init(link->read_buffer, size);
+    link_end(link, LOCKSTEP_UNREACHABLE, why);
 }
 
-static void on_read(uv_stream_t *stream, ssize_t size, const uv_buf_t *buffer)
+/* ---- reading ---- */
+
+static bool is_inherited(void *ctx)
 {
-    struct link *link = stream->data;
+    const struct link *link = ctx;
+    return driver_is_inherited(link->driver);
+}
+
+static void on_received(void *ctx, const uint8_t *data, size_t size)
+{
+    struct link *link = ctx;
     struct driver *driver = link->driver;
-    if (driver_is_inherited(driver)) {
-        (void)uv_read_stop(stream);
-        return;
-    }
     (void)pthread_mutex_lock(&driver->mutex);
-    if (size < 0) {
-        link_fail(link, size == UV_EOF ? "it closed the connection" : uv_strerror((int)size));
-    } else if (size > 0 && link_is_heard(link)) {
-        lsc_core_received(driver->core, driver_now(driver), buffer->base, (size_t)size);
+    if (link_is_heard(link)) {
+        lsc_core_received(driver->core, driver_now(driver), data, size);
         link->heard = true;
         link->led |= lsc_core_is_led(driver->core);
         driver->fruitless = link->led ? 0 : driver->fruitless;
@@ -138,44 +113,20 @@ static void on_read(uv_stream_t *stream, ssize_t size, const uv_buf_t *buffer)
     driver_turn(driver);
 }
 
-static void on_written(uv_write_t *request, int status)
+static void on_failed(void *ctx, int error, const char *why)
 {
-    struct write *write = (struct write *)(void *)request;
-    struct link *link = write->link;
+    struct link *link = ctx;
     struct driver *driver = link->driver;
     (void)pthread_mutex_lock(&driver->mutex);
-    free(write);
-    if (status < 0) {
-        link_fail(link, uv_strerror(status));
+    if (!link->connected && link->next != NULL) {
+        stream_close(link->stream); /* on_closed() tries the next address */
+    } else if (error == STREAM_ERROR_MODE) {
+        link_end(link, LOCKSTEP_UNSUPPORTED, "it does not use TLS: set tls on the node, or connect without an identity");
+    } else {
+        link_end(link, error == STREAM_ERROR_CERTIFICATE ? LOCKSTEP_REFUSED : LOCKSTEP_UNREACHABLE, why);
     }
     (void)pthread_mutex_unlock(&driver->mutex);
     driver_turn(driver);
-}
-
-/* What the socket does not take at once is kept by libuv. @return 0 or an error. */
-static int link_write(struct link *link, const uint8_t *data, size_t size)
-{
-    uv_buf_t buffer = uv_buf_init((char *)(uintptr_t)data, (unsigned)size);
-    int written = uv_try_write((uv_stream_t *)&link->tcp, &buffer, 1);
-    size_t done = written > 0 ? (size_t)written : 0;
-    if (written < 0 && written != UV_EAGAIN) {
-        return written;
-    }
-    if (done == size) {
-        return 0;
-    }
-    struct write *write = malloc(sizeof(*write) + size - done);
-    if (write == NULL) {
-        return UV_ENOMEM;
-    }
-    write->link = link;
-    memcpy(write->data, data + done, size - done);
-    buffer = uv_buf_init(write->data, (unsigned)(size - done));
-    int error = uv_write(&write->request, (uv_stream_t *)&link->tcp, &buffer, 1, on_written);
-    if (error < 0) {
-        free(write);
-    }
-    return error;
 }
 
 /* ---- connecting ---- */
@@ -207,14 +158,13 @@ static struct addrinfo *address_after(const struct link *link, const struct addr
     return next == link->first ? NULL : next;
 }
 
-/* One address has failed: on to the next, if the name has more. The handle can not be used again, so the next attempt
- * begins when it is closed. */
-static void on_tried(uv_handle_t *handle)
+/* The link was dropped, or one of its addresses has failed: then on to the next. */
+static void on_closed(void *ctx)
 {
-    struct link *link = handle->data;
+    struct link *link = ctx;
     struct driver *driver = link->driver;
     (void)pthread_mutex_lock(&driver->mutex);
-    link->has_tcp = false;
+    link->stream = NULL;
     if (link_is_heard(link) && link->next != NULL) {
         const struct sockaddr *address = link->next->ai_addr;
         link->next = address_after(link, link->next);
@@ -228,36 +178,29 @@ static void on_tried(uv_handle_t *handle)
 
 static void set_socket_options(struct link *link)
 {
-    int fd = -1;
-    (void)uv_tcp_nodelay(&link->tcp, 1); /* without it requests are only slower */
-    if (uv_fileno((uv_handle_t *)&link->tcp, &fd) == 0) {
-        uint64_t third_ms = link->driver->options.config.session_ttl_ms / 3;
-        unsigned timeout_ms = third_ms > USER_TIMEOUT_MS_MIN ? (unsigned)third_ms : USER_TIMEOUT_MS_MIN;
-        /* Heartbeats find a dead peer sooner; this frees the socket of one that nobody waits for. */
-        (void)setsockopt(fd, IPPROTO_TCP, TCP_USER_TIMEOUT, &timeout_ms, sizeof(timeout_ms));
-    }
+    uint64_t third_ms = link->driver->options.config.session_ttl_ms / 3;
+    unsigned timeout_ms = third_ms > USER_TIMEOUT_MS_MIN ? (unsigned)third_ms : USER_TIMEOUT_MS_MIN;
+    /* Heartbeats find a dead peer sooner; this frees the socket of one that nobody waits for. */
+    (void)setsockopt(stream_socket(link->stream), IPPROTO_TCP, TCP_USER_TIMEOUT, &timeout_ms, sizeof(timeout_ms));
 }
 
-static void on_connected(uv_connect_t *request, int status)
+static void on_opened(void *ctx)
 {
-    struct link *link = request->data;
+    struct link *link = ctx;
     struct driver *driver = link->driver;
+    const char *names = stream_names(link->stream);
+    char why[DETAIL_BYTES];
     (void)pthread_mutex_lock(&driver->mutex);
+    LOCKSTEP_ASSERT(names != NULL || driver->password[0] == '\0'); /* driver D5 */
     if (!link_is_heard(link)) {
         /* dropped meanwhile; its close comes, or is under way */
-    } else if (status < 0 && link->next != NULL) {
-        uv_close((uv_handle_t *)&link->tcp, on_tried);
-    } else if (status < 0) {
-        link_fail(link, uv_strerror(status));
+    } else if (names != NULL && !node_uri_is_among(names, lsc_core_cluster_id(driver->core), 0)) {
+        (void)snprintf(why, sizeof(why), "its certificate names no node of this cluster, only \"%.180s\"", names);
+        link_end(link, LOCKSTEP_WRONG_CLUSTER, why);
     } else {
         set_socket_options(link);
         link->connected = true;
-        int error = uv_read_start((uv_stream_t *)&link->tcp, on_alloc, on_read);
-        if (error < 0) {
-            link_fail(link, uv_strerror(error));
-        } else {
-            lsc_core_connected(driver->core, driver_now(driver));
-        }
+        lsc_core_connected(driver->core, driver_now(driver));
     }
     (void)pthread_mutex_unlock(&driver->mutex);
     driver_turn(driver);
@@ -265,17 +208,26 @@ static void on_connected(uv_connect_t *request, int status)
 
 static void link_connect(struct link *link, const struct sockaddr *address)
 {
-    int error = uv_tcp_init(link->driver->loop, &link->tcp);
-    if (error < 0) {
-        link_fail(link, uv_strerror(error));
+    static const struct stream_events events = {
+        .opened = on_opened, .received = on_received, .failed = on_failed, .closed = on_closed, .is_inherited = is_inherited};
+    struct driver *driver = link->driver;
+    struct stream_security security = {.mode = STREAM_PLAIN}; /* no worker: a client on the caller's loop has no thread */
+    if (driver->identity != NULL) {
+        security.mode = STREAM_TLS;
+        security.credentials = client_identity_current(driver->identity, driver->password);
+    }
+    if (link->buffers == NULL) {
+        link->buffers = stream_group_create(driver->loop, STREAM_READ_BYTES_MIN);
+    }
+    link->stream = link->buffers == NULL ? NULL : stream_create(link->buffers, &security, &events, link);
+    tls_credentials_unref(security.credentials);
+    if (link->stream == NULL) {
+        link_fail(link, "no memory");
         return;
     }
-    link->has_tcp = true;
-    link->tcp.data = link;
-    link->connect.data = link;
-    error = uv_tcp_connect(&link->connect, &link->tcp, address, on_connected);
+    int error = stream_connect(link->stream, address);
     if (error < 0 && link->next != NULL) {
-        uv_close((uv_handle_t *)&link->tcp, on_tried); /* no route to it, perhaps; the others may have one */
+        stream_close(link->stream); /* no route to it, perhaps; the others may have one */
     } else if (error < 0) {
         link_fail(link, uv_strerror(error));
     }
@@ -351,7 +303,7 @@ void link_carry_out(struct driver *driver)
             LOCKSTEP_ASSERT(driver->link == NULL);
             link_open(driver);
         } else if (driver->out.size > 0 && driver->link != NULL && driver->link->connected) {
-            int error = link_write(driver->link, driver->out.data, driver->out.size);
+            int error = stream_write(driver->link->stream, driver->out.data, driver->out.size);
             proto_buffer_clear(&driver->out);
             if (error < 0) {
                 link_fail(driver->link, uv_strerror(error));

@@ -1,6 +1,7 @@
 /* See probe.h. */
 #include "client/probe.h"
 
+#include <stdlib.h>
 #include <string.h>
 
 static void on_closed(void *ctx, int result)
@@ -43,11 +44,14 @@ static void on_answer(void *user, const struct lsc_outcome *outcome)
 int probe_options(const struct driver *asker, const char *address, struct client_options *ret)
 {
     char *text = address_valid(address) ? strdup(address) : NULL;
-    if (text == NULL) {
+    char *identity = text != NULL ? strdup(asker->options.identity) : NULL;
+    if (identity == NULL) {
+        free(text);
         return address_valid(address) ? LOCKSTEP_NO_MEMORY : LOCKSTEP_INVALID;
     }
     *ret = asker->options;
     ret->text = text;
+    ret->identity = identity;
     ret->endpoints[0] = text;
     ret->config.endpoints_count = 1;
     ret->config.pinned = true;

@@ -14,6 +14,8 @@
 
 struct cli {
     char *endpoints; /* owned; NULL until they are named, or chosen at the end of cli_parse() */
+    char *identity;  /* the same; "": no TLS */
+    bool offline;    /* the subcommand needs neither */
     bool json;
     int64_t timeout_ms;
 };
@@ -109,6 +111,7 @@ int cli_status(struct cli *cli, int argc, char **argv);
 int cli_list(struct cli *cli, int argc, char **argv);
 int cli_sessions(struct cli *cli, int argc, char **argv);
 int cli_check(struct cli *cli, int argc, char **argv);
+int cli_certificates(struct cli *cli, int argc, char **argv);
 int cli_cluster(struct cli *cli, int argc, char **argv);
 /* `cluster status`, and with `check` an exit code that tells whether all is well. */
 int cli_cluster_status(const struct cli *cli, struct lockstep_client *client, bool check);
@@ -130,6 +133,7 @@ const struct argp *cli_status_parser(void);
 const struct argp *cli_list_parser(void);
 const struct argp *cli_sessions_parser(void);
 const struct argp *cli_check_parser(void);
+const struct argp *cli_certificates_parser(void);
 const struct argp *cli_cluster_parser(void);
 const struct argp *cli_force_release_parser(void);
 const struct argp *cli_kill_session_parser(void);

@@ -9,7 +9,7 @@
 #include "client/cli/cli.h"
 #include "client/core/endpoints.h"
 
-enum { KEY_TIMEOUT = 0x100, KEY_HELP = 'h', SENTENCE_BYTES_MAX = 2048 };
+enum { KEY_TIMEOUT = 0x100, KEY_IDENTITY, KEY_HELP = 'h', SENTENCE_BYTES_MAX = 2048 };
 
 static bool failures_as_json; /* struct cli.json, for functions that have no struct cli */
 /* Where the endpoints come from, unless they are in the command line. Messages about unreachable endpoints name it. */
@@ -19,6 +19,8 @@ static bool in_subcommand; /* false while parsing the options before the subcomm
 
 static const struct argp_option common_options[] = {
     {"endpoints", 'e', "HOST:PORT,...", 0, "addresses of the cluster's nodes, at least one; default: see lockstep --help", 10},
+    {"identity", KEY_IDENTITY, "PATH", 0,
+     "use TLS with this directory: ca.crt, and client.crt with client.key, or password; default: see lockstep --help", 10},
     {"output", 'o', "text|json", 0, "output format, also for errors; default: text", 10},
     {"request-timeout", KEY_TIMEOUT, "DURATION", 0,
      "1ms..24h; how long to wait for the cluster's answer to a request; default: 10s. To limit the wait for a lock, use "
@@ -37,6 +39,20 @@ static void set_endpoints(struct cli *cli, const char *endpoints)
     }
 }
 
+static void choose_identity(struct cli *cli, const char *named, bool local_cluster)
+{
+    struct endpoints found;
+    if (named == NULL && cli->identity != NULL) {
+        return;
+    }
+    endpoints_identity(named, ENDPOINTS_SYSTEM_FILE, local_cluster, &found);
+    if (found.text == NULL) {
+        cli_misused("%s", found.problem);
+    }
+    free(cli->identity);
+    cli->identity = found.text;
+}
+
 /* Called once per subcommand: a wrong file does not matter if the command line has endpoints or asks for help. */
 static void choose_endpoints(struct cli *cli)
 {
@@ -51,6 +67,7 @@ static void choose_endpoints(struct cli *cli)
     cli->endpoints = found.text;
     memcpy(endpoints_origin, found.origin, sizeof endpoints_origin);
     if (found.local_cluster) {
+        choose_identity(cli, NULL, true);
         cli_warn("LOCAL_CLUSTER",
                  "using the cluster that deploy/local-cluster started on this machine; to use another, set "
                  "LOCKSTEP_ENDPOINTS or write endpoints = HOST:PORT,... to " ENDPOINTS_SYSTEM_FILE);
@@ -64,6 +81,9 @@ static error_t parse_common(int key, char *argument, struct argp_state *state)
     case 'e':
         set_endpoints(cli, argument);
         endpoints_origin[0] = '\0';
+        return 0;
+    case KEY_IDENTITY:
+        choose_identity(cli, argument, false);
         return 0;
     case 'o':
         if (strcmp(argument, "text") != 0 && strcmp(argument, "json") != 0) {
@@ -79,8 +99,9 @@ static error_t parse_common(int key, char *argument, struct argp_state *state)
         argp_state_help(state, state->out_stream, ARGP_HELP_STD_HELP); /* and ends the process */
         return 0;
     case ARGP_KEY_SUCCESS:
-        if (in_subcommand) {
+        if (in_subcommand && !cli->offline) {
             choose_endpoints(cli);
+            choose_identity(cli, NULL, false);
         }
         return 0;
     default:
@@ -99,7 +120,8 @@ void cli_init(struct cli *cli)
 void cli_done(struct cli *cli)
 {
     free(cli->endpoints);
-    cli->endpoints = NULL;
+    free(cli->identity);
+    cli->endpoints = cli->identity = NULL;
 }
 
 /* In the library's thread; there is one client. */
@@ -120,6 +142,7 @@ void cli_client_options(const struct cli *cli, struct lockstep_options *ret_opti
         ret_options->on_limited = limited_cb;
     }
     ret_options->endpoints = cli->endpoints;
+    ret_options->identity = cli->identity;
     ret_options->request_timeout_ms = cli->timeout_ms;
 }
 
@@ -129,6 +152,9 @@ struct lockstep_client *cli_client(const struct cli *cli)
     struct lockstep_client *client = NULL;
     cli_client_options(cli, &options);
     int result = lockstep_client_create(&options, &client);
+    if (result == LOCKSTEP_INVALID && strncmp(lockstep_error_message(), "identity:", 9) == 0) {
+        cli_misused("%s", lockstep_error_message());
+    }
     if (result == LOCKSTEP_INVALID) {
         cli_misused("%s%s%s", lockstep_error_message(), endpoints_origin[0] != '\0' ? "; the endpoints come from " : "",
                     endpoints_origin);

@@ -321,6 +321,7 @@ static void start_command(struct run *run)
         explicit_bzero(handle, sizeof handle);
     }
     (void)setenv("LOCKSTEP_ENDPOINTS", run->cli->endpoints, 1); /* a lockstep within asks the same cluster */
+    (void)(run->cli->identity[0] != '\0' ? setenv("LOCKSTEP_IDENTITY", run->cli->identity, 1) : unsetenv("LOCKSTEP_IDENTITY"));
     (void)setenv("LOCKSTEP_KEY", run->wanted.key, 1);
     set_variable("LOCKSTEP_TOKEN", lockstep_lock_token(run->lock));
     set_variable("LOCKSTEP_FENCE", lockstep_lock_fence(run->lock));

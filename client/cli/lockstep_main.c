@@ -26,6 +26,8 @@ static const struct subcommand {
     {"check", cli_check, cli_check_parser, "KEY FENCE", "check whether FENCE belongs to a current holder"},
     {"cluster", cli_cluster, cli_cluster_parser, "status|transfer|upgrade|backup|replace",
      "show the nodes, transfer leadership, upgrade, write a backup, replace a lost node"},
+    {"certificates", cli_certificates, cli_certificates_parser, "DIR --nodes ID,... --clients NAME,...",
+     "create a CA and TLS certificates"},
     {"force-release", cli_force_release, cli_force_release_parser, "KEY --reason R", "take a lock away from its holders"},
     {"kill-session", cli_kill_session, cli_kill_session_parser, "ID --reason R", "end a session and release its locks"},
 };
@@ -51,7 +53,9 @@ static void print_notes(FILE *out)
     (void)fputs("Durations are 500ms, 30s, 1m30s, 2h or 1d.\n\n"
                 "Endpoints come from the first of these places that has any: --endpoints; LOCKSTEP_ENDPOINTS; the line "
                 "endpoints = HOST:PORT,... in ~/.config/lockstep/client.conf; the same line in /etc/lockstep/client.conf; "
-                "the cluster of deploy/local-cluster on this machine, with a warning; the default, 127.0.0.1:7400.\n",
+                "the cluster of deploy/local-cluster on this machine, with a warning; the default, 127.0.0.1:7400.\n\n"
+                "The identity comes from --identity, LOCKSTEP_IDENTITY, or the line identity = DIRECTORY in the same files. "
+                "Without one, the connection does not use TLS.\n",
                 out);
 }
 

@@ -12,6 +12,7 @@ static const struct {
     const char *help;
 } variables[] = {
     {"LOCKSTEP_ENDPOINTS", "Addresses of the cluster's nodes, if --endpoints is not given. lock sets it for its command."},
+    {"LOCKSTEP_IDENTITY", "The directory with the TLS files, if --identity is not given. lock sets it for its command."},
     {"LOCKSTEP_HANDLE", "The handle for extend and release, if the command line has none."},
     {"LOCKSTEP_KEY", "lock sets it for its command: the key of the lock."},
     {"LOCKSTEP_TOKEN", "lock sets it for its command: the number of this grant."},

@@ -279,10 +279,20 @@ bool lsc_core_is_led(const struct lsc_core *core)
 
 void lsc_core_disconnected(struct lsc_core *core, struct boot_time now, const char *why)
 {
+    lsc_core_rejected(core, now, LOCKSTEP_UNREACHABLE, why);
+}
+
+uint64_t lsc_core_cluster_id(const struct lsc_core *core)
+{
+    return core->cluster_id;
+}
+
+void lsc_core_rejected(struct lsc_core *core, struct boot_time now, int result, const char *why)
+{
     if (core->closed) {
         return;
     }
-    lsc_route_dropped(core, now, why);
+    lsc_route_dropped(core, now, result, why);
     turn(core, now);
 }
 

@@ -82,6 +82,10 @@ void lsc_core_connected(struct lsc_core *core, struct boot_time now);
 void lsc_core_received(struct lsc_core *core, struct boot_time now, const void *data, size_t size);
 /* @param why  a sentence's end, "connection refused". */
 void lsc_core_disconnected(struct lsc_core *core, struct boot_time now, const char *why);
+/* The same if a retry cannot help. Calls end with `result` when this has happened at all endpoints. */
+void lsc_core_rejected(struct lsc_core *core, struct boot_time now, int result, const char *why);
+/* The cluster that a node must belong to; 0: any. */
+uint64_t lsc_core_cluster_id(const struct lsc_core *core);
 
 /* What a node answered that was to be greeted; ids of 0 if it did not, or does not know. */
 struct lsc_greeting {

@@ -415,7 +415,7 @@ void lsc_route_heard(struct lsc_core *core, struct boot_time now);
 /* The greeting has been read. */
 void lsc_route_greeted(struct lsc_core *core, struct boot_time now, struct proto_bytes body);
 /* The connection, or the attempt at one, has ended by itself. */
-void lsc_route_dropped(struct lsc_core *core, struct boot_time now, const char *why);
+void lsc_route_dropped(struct lsc_core *core, struct boot_time now, int result, const char *why);
 /* The node tells who leads now; 0: nobody that it knows of. */
 void lsc_route_told(struct lsc_core *core, struct boot_time now, uint64_t leader_id, struct proto_bytes address);
 /* The node does not lead (any more); a hint, or 0 and nothing. */

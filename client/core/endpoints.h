@@ -1,4 +1,4 @@
-/* Where the endpoints come from when nobody names them. */
+/* Where the endpoints and the identity come from when nobody names them. */
 #ifndef LOCKSTEP_CLIENT_CORE_ENDPOINTS_H
 #define LOCKSTEP_CLIENT_CORE_ENDPOINTS_H
 
@@ -22,5 +22,10 @@ void endpoints_configured(const char *system_file, struct endpoints *ret);
 
 /* For the command line: the same, then the local cluster, and then the default. */
 void endpoints_find(const char *system_file, struct endpoints *ret);
+
+/* The identity directory: `named` unless that is NULL, or else the first that there is of LOCKSTEP_IDENTITY, the user's
+ * client.conf, the system's, and with `local_cluster` that cluster's administrator. Mistakes in other settings do not count.
+ * `text` is an absolute path, or "" for none. */
+void endpoints_identity(const char *named, const char *system_file, bool local_cluster, struct endpoints *ret);
 
 #endif

@@ -155,6 +155,14 @@ static int find_endpoints(struct client_options *ret)
     return result_set(result, "%s; the endpoints come from %s", why, found.origin);
 }
 
+static int find_identity(struct client_options *ret, const char *named)
+{
+    struct endpoints found;
+    endpoints_identity(named, ENDPOINTS_SYSTEM_FILE, false, &found);
+    ret->identity = found.text;
+    return found.text != NULL ? LOCKSTEP_OK : result_set(LOCKSTEP_INVALID, "%s", found.problem);
+}
+
 static int choose_owner(struct client_options *ret, const char *owner)
 {
     if (owner == NULL) {
@@ -232,6 +240,9 @@ int options_init(struct client_options *ret, const struct lockstep_options *opti
     if (result == LOCKSTEP_OK) {
         result = known.endpoints == NULL ? find_endpoints(ret) : split_endpoints(ret, known.endpoints);
     }
+    if (result == LOCKSTEP_OK) {
+        result = find_identity(ret, known.identity);
+    }
     if (result != LOCKSTEP_OK) {
         options_done(ret);
     }
@@ -241,7 +252,8 @@ int options_init(struct client_options *ret, const struct lockstep_options *opti
 void options_done(struct client_options *options)
 {
     free(options->text);
-    options->text = NULL;
+    free(options->identity);
+    options->text = options->identity = NULL;
 }
 
 /* ---- operations ---- */

@@ -18,6 +18,7 @@ struct client_options {
     lockstep_limited_cb on_limited;
     void *on_limited_arg;
     char *text; /* the endpoints, cut up */
+    char *identity; /* the directory; "": no TLS */
     const char *endpoints[LOCKSTEP_ENDPOINTS_MAX];
     char owner[LOCKSTEP_OWNER_BYTES_MAX + 1];
 };

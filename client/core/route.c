@@ -215,7 +215,7 @@ static void note_failure(struct lsc_core *core, struct boot_time now, int result
     if (result != LOCKSTEP_UNREACHABLE) {
         core->calls_due = now; /* call_due E4 */
     }
-    (void)snprintf(route->failure_text, sizeof(route->failure_text), "%.255s: %.200s", route->target, why);
+    (void)snprintf(route->failure_text, sizeof(route->failure_text), "%.255s: %.250s", route->target, why);
     keep_failure(route, full);
     tell_full_leader(core, now);
     if (core->config.pinned || route->failure_streak >= route->addresses_count) {
@@ -241,11 +241,11 @@ static void drop(struct lsc_core *core, struct boot_time now, int result, const 
     fail(core, now, result, why);
 }
 
-void lsc_route_dropped(struct lsc_core *core, struct boot_time now, const char *why)
+void lsc_route_dropped(struct lsc_core *core, struct boot_time now, int result, const char *why)
 {
     if (core->route.state == ROUTE_CONNECTING || core->route.state == ROUTE_GREETING ||
         core->route.state == ROUTE_READY) {
-        fail(core, now, LOCKSTEP_UNREACHABLE, why);
+        fail(core, now, result, why);
     }
 }
 

@@ -187,6 +187,9 @@ struct lockstep_options {
     void *on_session_lost_arg;
     lockstep_limited_cb on_limited; /**< may be NULL */
     void *on_limited_arg;
+    const char *identity;    /**< use TLS with this directory: ca.crt, and client.crt with client.key, or password. The files
+                                  are read at creation and for each connection, so keep them on a local disk. "": no TLS.
+                                  NULL: LOCKSTEP_IDENTITY, or else `identity` in the two client.conf, or else no TLS */
 };
 
 /** Set every field to its default. Use the macro lockstep_options_init(&options), which passes the size. */

@@ -112,7 +112,7 @@ static void a_file_is_written_like_that_of_a_node(void **state)
 static void a_mistake_in_a_file_is_told_and_not_passed_over(void **state)
 {
     static const char *const cases[][2] = {
-        {"endpoint = a:1\n", ":1: unknown setting; allowed is one line: endpoints = HOST:PORT,…"},
+        {"endpoint = a:1\n", ":1: unknown setting; allowed are endpoints = HOST:PORT,… and identity = DIRECTORY"},
         {"\na:1\n", ":2: unknown setting"},
         {"nothing\n", ":1: this is not a setting"},
         {"endpoints = a:1\nendpoints = b:1\n", ":2: endpoints is set twice"},
