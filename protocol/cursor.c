@@ -329,7 +329,7 @@ void cursor_skip(struct cursor *cursor)
         if (children > left(cursor)) {
             cursor_fail(cursor, "as many elements as the array declares");
         } else if (children > 0 && depth == PROTO_SKIPPED_DEPTH_MAX) {
-            cursor_fail(cursor, "elements nested less deeply");
+            cursor_fail(cursor, "elements nested at most 15 deep");
         } else if (children > 0) {
             open[++depth] = children;
         }

@@ -87,7 +87,7 @@ const char *proto_frame_result_text(enum proto_frame_result result)
     case PROTO_FRAME_PARTIAL:
         return "frame is not whole";
     case PROTO_FRAME_BAD_LENGTH:
-        return "frame length out of bounds";
+        return "frame length out of bounds: a request may have 8192 bytes, a reply 1048576";
     case PROTO_FRAME_BAD_FLAGS:
         return "frame has unknown flags";
     case PROTO_FRAME_BAD_LZ4:

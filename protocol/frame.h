@@ -30,7 +30,7 @@ enum proto_frame_result proto_frame_take(const uint8_t *data, size_t size, size_
                                          struct proto_buffer *scratch, struct proto_bytes *ret_body,
                                          size_t *ret_frame_bytes);
 
-/* Text for a log line, e.g. "frame length out of bounds". Static memory. */
+/* Text for a log line, e.g. "frame has unknown flags". Static memory. */
 const char *proto_frame_result_text(enum proto_frame_result result);
 
 /* Open a frame at the end of `buffer`: room for the header. @return the position to give to proto_frame_end(). */

@@ -27,8 +27,11 @@ static void pack_ack_ranges(struct proto_buffer *p, const struct proto_ack_range
 }
 static void take_ack_ranges(struct field_reader *r, struct proto_ack_ranges *ranges)
 {
-    uint32_t ids = list_open(r, 2 * PROTO_ACK_RANGES_MAX);
-    if (ids % 2 != 0) {
+    uint32_t ids = list_open(r, UINT32_MAX);
+    if (ids > 2 * PROTO_ACK_RANGES_MAX) {
+        cursor_fail(&r->cursor, "at most 8 ack_ranges");
+        ids = 0;
+    } else if (ids % 2 != 0) {
         cursor_fail(&r->cursor, "the first and the last id of each range");
     }
     ranges->count = ids / 2;

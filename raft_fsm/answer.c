@@ -86,6 +86,10 @@ void fsm_answer_reply(const struct answer *answer, uint64_t id, uint64_t time_ms
         ret_reply->body.holder = *answer->holder;
     } else {
         const char *text = fsm_detail_text(answer->detail);
+        if (answer->status == PROTO_STATUS_TOO_MANY_HOLDS) {
+            /* Sessions remember this answer, so a number in `detail` would change the digest. */
+            text = "the grant has reached its limit of 1048576 holds: release it once for each acquire";
+        }
         ret_reply->body.refusal.detail =
             (struct proto_bytes){.data = (const uint8_t *)text, .size = (uint32_t)strlen(text)};
         ret_reply->body.refusal.retry_after_ms = answer->retry_after_ms;

@@ -77,7 +77,7 @@ static void acknowledged_ranges(void **state)
         {"[3, 7, 81, " SECRET ", 4]", "session.close: ack_ranges is missing"},
         {"[3, 7, 81, " SECRET ", 4, [5]]", "session.close: expected the first and the last id of each range"},
         {"[3, 7, 81, " SECRET ", 0, [1, 1, 2, 2, 3, 3, 4, 4, 5, 5, 6, 6, 8, 8, 9, 9, 10, 10]]",
-         "session.close: expected fewer rows"},
+         "session.close: expected at most 8 ack_ranges"},
     };
     CHECK_ALL_2(malformed, PROTO_STATUS_MALFORMED);
 }
@@ -227,7 +227,7 @@ static void shapes(void **state)
         {"[14, " HEAD "\"k\", 9, \"text\"]", "lock.set_value: expected binary data"},
         {"[10, " HEAD "\"k\", 0, 0, 0, 0, false, 0, false]", "lock.acquire: expected binary data"},
         {"[10, " HEAD "\"k\", -1, 0, 0, 0, false, 0, nil]", "lock.acquire: expected an unsigned integer"},
-        {"[42, 7, []*17]", "ping: expected elements nested less deeply"},
+        {"[42, 7, []*17]", "ping: expected elements nested at most 15 deep"},
         {"[42, 7, []*15]", NULL},
     };
     CHECK_ALL(bounds, PROTO_STATUS_MALFORMED);

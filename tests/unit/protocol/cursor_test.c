@@ -368,8 +368,8 @@ static void skipping_is_bounded_in_depth(void **state)
 {
     (void)state;
     assert_null(skip_nested(15));
-    assert_string_equal(skip_nested(16), "elements nested less deeply");
-    assert_string_equal(skip_nested(4000), "elements nested less deeply");
+    assert_string_equal(skip_nested(16), "elements nested at most 15 deep");
+    assert_string_equal(skip_nested(4000), "elements nested at most 15 deep");
 }
 
 int main(void)

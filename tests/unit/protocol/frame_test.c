@@ -343,7 +343,8 @@ static void each_result_has_its_text(void **state)
     (void)state;
     assert_string_equal(proto_frame_result_text(PROTO_FRAME_OK), "frame is whole");
     assert_string_equal(proto_frame_result_text(PROTO_FRAME_PARTIAL), "frame is not whole");
-    assert_string_equal(proto_frame_result_text(PROTO_FRAME_BAD_LENGTH), "frame length out of bounds");
+    assert_string_equal(proto_frame_result_text(PROTO_FRAME_BAD_LENGTH),
+                        "frame length out of bounds: a request may have 8192 bytes, a reply 1048576");
     assert_string_equal(proto_frame_result_text(PROTO_FRAME_BAD_FLAGS), "frame has unknown flags");
     assert_string_equal(proto_frame_result_text(PROTO_FRAME_BAD_LZ4), "frame's lz4 block is damaged");
 }
