@@ -18,7 +18,8 @@ RETRIED = "`LIMIT_REACHED`"
 REQUEST = [
     ("Bytes of a key, 1 or more", "PROTO_KEY_BYTES_MAX", INVALID),
     ("Bytes of a value", "PROTO_VALUE_BYTES_MAX", INVALID),
-    ("Bytes of an owner, or of a client's name in its hello", "PROTO_OWNER_BYTES_MAX", INVALID),
+    ("Bytes of an owner, or of a client's name in its hello", "PROTO_OWNER_BYTES_MAX",
+     f"{INVALID}; in a hello, `MALFORMED`"),
     ("Bytes of an administrator's reason, 1 or more", "PROTO_REASON_BYTES_MAX", INVALID),
     ("Shortest TTL, in ms", "PROTO_TTL_MS_MIN", INVALID),
     ("Longest TTL, in ms", "PROTO_TTL_MS_MAX", INVALID),
@@ -26,14 +27,14 @@ REQUEST = [
     ("Longest wait that ends, in ms", "PROTO_WAIT_MS_MAX", INVALID),
     ("Permits of a lock", "PROTO_PERMITS_MAX", INVALID),
     ("Rows in a page of a list", "PROTO_LIST_MAX", INVALID),
-    ("Ranges of acknowledged ids in a request", "PROTO_ACK_RANGES_MAX", INVALID),
+    ("Ranges of acknowledged ids in a request", "PROTO_ACK_RANGES_MAX", "`MALFORMED`"),
     ("Bytes of a request, expanded", "PROTO_REQUEST_BODY_BYTES_MAX",
      "`MALFORMED`, and the node closes the connection"),
 ]
 STATE = [
     ("Sessions", "FSM_SESSIONS_MAX", RETRIED),
     ("Locks, including free ones with a value", "FSM_LOCKS_MAX", RETRIED),
-    ("Holders of one lock", "FSM_HOLDERS_PER_LOCK_MAX", RETRIED),
+    ("Holders of one lock", "FSM_HOLDERS_PER_LOCK_MAX", f"{RETRIED}, unless the acquire may wait"),
     ("Waiting acquires of one lock", "FSM_WAITERS_PER_LOCK_MAX", RETRIED),
     ("Bytes of all values that wait for one lock", "FSM_WAITING_BYTES_PER_LOCK_MAX", RETRIED),
     ("Times that one client may enter a lock again", "FSM_HOLDS_MAX", "`TOO_MANY_HOLDS`"),
@@ -43,7 +44,8 @@ STATE = [
     ("Nodes of a cluster", "PROTO_MEMBERS_MAX", "the node does not start"),
 ]
 NODE = [
-    ("Unanswered requests above 224 bytes", "REQUEST_LARGE_BODIES_MAX", "`OVERLOADED`"),
+    ("Unanswered requests above 224 bytes that are not in the log yet",
+     "REQUEST_LARGE_BODIES_MAX", "`OVERLOADED`"),
     ("Administrators' operations per second", "REQUEST_ADMIN_PER_SECOND_MAX", "`OVERLOADED`"),
 ]
 CLIENT = [
