@@ -176,7 +176,7 @@ static int64_t disk_read(struct disk *seam, struct disk_file *file, void *data, 
 void simulated_grow(uint8_t **data, size_t *capacity, size_t size)
 {
     if (size > *capacity) {
-        size_t wanted = size * 2;
+        size_t wanted = size > 2 * *capacity ? size : 2 * *capacity;
         *data = realloc(*data, wanted);
         LOCKSTEP_ASSERT(*data != NULL);
         memset(*data + *capacity, 0, wanted - *capacity);

@@ -3,7 +3,7 @@ if(EXISTS "${CMAKE_CURRENT_SOURCE_DIR}/storage.cmake")
 endif()
 
 if(TARGET lockstep_storage)
-    set(cluster cluster.c cluster_changes.c cluster_checks.c cluster_links.c)
+    set(cluster cluster.c cluster_changes.c cluster_checks.c cluster_links.c cluster_majorities.c)
     lockstep_test(wire SOURCES test_wire.c LINK lockstep_replica)
     lockstep_test(peer SOURCES test_peer.c peer_pair.c LINK lockstep_replica)
     lockstep_test(peer_notice SOURCES test_peer_notice.c peer_pair.c LINK lockstep_replica)

@@ -68,6 +68,9 @@ static bool administer(struct cluster *cluster)
         return false;
     }
     cluster->replace_ms = cluster->now_ms + REPLACE_MS;
+    if (leader >= 0) {
+        cluster->nodes[leader].woken = true;
+    }
     if (leader >= 0 && cluster_runs(&cluster->nodes[leader]) &&
         replica_change_members(cluster->nodes[leader].replica, (struct local_time){cluster->now_ms}, &cluster->replacement) ==
             REPLICA_CHANGE_DONE) {
@@ -107,6 +110,7 @@ void cluster_members(const struct cluster *cluster, struct replica_member *membe
 static void node_reset(struct cluster_node *node)
 {
     node->zombie = false;
+    node->checked_index = UINT64_MAX;
     node->stalled_until_ms = 0;
     node->fatal[0] = 0;
     node->incarnation++;
@@ -227,6 +231,7 @@ void cluster_cut(struct cluster *cluster, unsigned a, unsigned b, bool cut)
     struct cluster_stream *stream = &cluster->streams[a][b];
     if (stream->cut != cut) {
         stream->cut = cut;
+        cluster->nodes[a].woken = true;
         stream->change_ms = cluster_soon(cluster, cut ? 1500 : 300);
     }
 }
@@ -292,6 +297,7 @@ static void load(struct cluster *cluster)
         if (!cluster_runs(node) || !node->serving) {
             continue;
         }
+        node->woken = true;
         size_t size = 8 + (size_t)simulated_random(&cluster->random, cluster->command_bytes_max);
         (void)cluster_read_at(cluster, i);
         (void)cluster_propose(cluster, i, size);
@@ -301,6 +307,70 @@ static void load(struct cluster *cluster)
 }
 
 /* ---- time ---- */
+
+static uint64_t earlier(uint64_t a, uint64_t b)
+{
+    return a < b ? a : b;
+}
+
+/* A turn looks only at nodes that were woken or are due. Tests may have changed anything. */
+static void wake_all(struct cluster *cluster)
+{
+    for (unsigned i = 0; i < cluster->options.nodes; i++) {
+        cluster->nodes[i].woken = true;
+    }
+}
+
+static void plan_streams(struct cluster *cluster, unsigned a)
+{
+    uint64_t due = UINT64_MAX;
+    for (unsigned b = 0; b < cluster->options.nodes; b++) {
+        due = a == b ? due : earlier(due, cluster_stream_due(cluster, a, b));
+    }
+    cluster->nodes[a].streams_due_ms = due;
+}
+
+static bool turn_of_streams(struct cluster *cluster, unsigned a)
+{
+    bool any = false;
+    if (!cluster->nodes[a].woken && cluster->nodes[a].streams_due_ms > cluster->now_ms) {
+        return false;
+    }
+    for (unsigned b = 0; b < cluster->options.nodes; b++) {
+        any = (a != b && cluster_stream_turn(cluster, a, b)) || any;
+    }
+    if (!cluster->nodes[a].woken) {
+        plan_streams(cluster, a);
+    }
+    return any;
+}
+
+static bool turn_of_node(struct cluster *cluster, struct cluster_node *node)
+{
+    node->woken = node->woken || node->due_ms <= cluster->now_ms;
+    if (!cluster_runs(node)) {
+        return false;
+    }
+    bool any = simulated_disk_run(node->disk, cluster->now_ms); /* also tells it the time */
+    if (node->woken && replica_deadline(node->replica).ms <= cluster->now_ms) {
+        replica_tick(node->replica, (struct local_time){cluster->now_ms});
+        any = true;
+    }
+    return any;
+}
+
+static void flush(struct cluster *cluster, unsigned place)
+{
+    struct cluster_node *node = &cluster->nodes[place];
+    node->woken = false;
+    node->due_ms = node->up ? node->stalled_until_ms : UINT64_MAX;
+    if (cluster_runs(node)) {
+        replica_flush(node->replica);
+        cluster_check_majorities(cluster, node);
+        node->due_ms = earlier(simulated_disk_due(node->disk), replica_deadline(node->replica).ms);
+    }
+    plan_streams(cluster, place);
+}
 
 static bool turn(struct cluster *cluster)
 {
@@ -312,32 +382,18 @@ static bool turn(struct cluster *cluster)
     }
     any = administer(cluster) || any;
     any = tell_notice(cluster) || any;
-    for (unsigned a = 0; a < nodes; a++) {
-        for (unsigned b = 0; b < nodes; b++) {
-            any = (a != b && cluster_stream_turn(cluster, a, b)) || any;
-        }
+    for (unsigned i = 0; i < nodes; i++) {
+        any = turn_of_streams(cluster, i) || any;
     }
     for (unsigned i = 0; i < nodes; i++) {
-        struct cluster_node *node = &cluster->nodes[i];
-        if (cluster_runs(node)) {
-            any = simulated_disk_run(node->disk, cluster->now_ms) || any;
-        }
-        if (cluster_runs(node) && replica_deadline(node->replica).ms <= cluster->now_ms) {
-            replica_tick(node->replica, (struct local_time){cluster->now_ms});
-            any = true;
-        }
+        any = turn_of_node(cluster, &cluster->nodes[i]) || any;
     }
     for (unsigned i = 0; i < nodes; i++) {
-        if (cluster_runs(&cluster->nodes[i])) {
-            replica_flush(cluster->nodes[i].replica);
+        if (cluster->nodes[i].woken) {
+            flush(cluster, i);
         }
     }
     return any;
-}
-
-static uint64_t earlier(uint64_t a, uint64_t b)
-{
-    return a < b ? a : b;
 }
 
 static uint64_t next_due(const struct cluster *cluster)
@@ -345,17 +401,8 @@ static uint64_t next_due(const struct cluster *cluster)
     uint64_t due = cluster->load_ms > 0 ? cluster->load_due_ms : UINT64_MAX;
     due = cluster->replacement.node_id == 0 ? due : earlier(due, cluster->replace_ms);
     due = cluster->notice_size == 0 ? due : earlier(due, cluster->notice_ms);
-    for (unsigned a = 0; a < cluster->options.nodes; a++) {
-        const struct cluster_node *node = &cluster->nodes[a];
-        for (unsigned b = 0; b < cluster->options.nodes; b++) {
-            due = a == b ? due : earlier(due, cluster_stream_due(cluster, a, b));
-        }
-        if (node->up && !cluster_runs(node)) {
-            due = earlier(due, node->stalled_until_ms);
-        } else if (node->up) {
-            due = earlier(due, simulated_disk_due(node->disk));
-            due = earlier(due, replica_deadline(node->replica).ms);
-        }
+    for (unsigned i = 0; i < cluster->options.nodes; i++) {
+        due = earlier(due, earlier(cluster->nodes[i].due_ms, cluster->nodes[i].streams_due_ms));
     }
     return due;
 }
@@ -382,11 +429,12 @@ static void after_fatal(struct cluster *cluster)
 bool cluster_run_until(struct cluster *cluster, bool (*condition)(struct cluster *cluster), uint64_t ms)
 {
     uint64_t end = cluster->now_ms + ms;
+    /* tidy: setjmp because a replica's last words must not return, and the test goes on without that node. */
+    if (setjmp(cluster->fatal_jump) != 0) {
+        after_fatal(cluster);
+    }
+    wake_all(cluster);
     for (;;) {
-        /* tidy: setjmp because a replica's last words must not return, and the test goes on without that node. */
-        if (setjmp(cluster->fatal_jump) != 0) {
-            after_fatal(cluster);
-        }
         turns_of_now(cluster);
         if (condition != NULL && condition(cluster)) {
             return true;

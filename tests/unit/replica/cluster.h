@@ -6,6 +6,7 @@
  *   every node applies the same commands at the same index and term; a restored state is one that was reached by applying
  *   a command acknowledged at its leader is never missing afterwards
  *   a read that is answered reflects all that was acknowledged or read before it began
+ *   two majorities always have a member in common
  *   each read is answered once, in order
  *   no frame is refused (but a stranger's), no deadline makes the loop spin */
 #ifndef LOCKSTEP_TESTS_CLUSTER_H
@@ -53,6 +54,9 @@ struct cluster_node {
     bool misled;  /* the list in its settings has a wrong address */
     bool up;      /* a process runs */
     uint64_t stalled_until_ms; /* stopped till then (SIGSTOP): it neither hears nor acts, and its clock goes on */
+    bool woken;   /* its replica was called since its last flush */
+    uint64_t due_ms, streams_due_ms; /* as of that flush: of its replica or disk, and of the streams from it */
+    uint64_t checked_index, checked_term; /* its configuration and last entry at the last check of the majorities */
     bool silent;  /* when it is down its machine is, too: nobody refuses connections for it */
     bool zombie;  /* it was killed: what still runs of it does not count */
     char fatal[1100]; /* its last words, if it ended itself */

@@ -5,6 +5,8 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#define XXH_INLINE_ALL
+#include <xxhash.h>
 
 #include "protocol/assert.h"
 #include "protocol/buffer.h"
@@ -57,7 +59,6 @@ static void machine_apply(void *ctx, uint64_t index, uint64_t term, const void *
 {
     struct cluster_node *node = ctx;
     struct cluster *cluster = node->cluster;
-    const uint8_t *bytes = data;
     if (node->zombie) {
         return;
     }
@@ -65,10 +66,7 @@ static void machine_apply(void *ctx, uint64_t index, uint64_t term, const void *
     if (index <= node->state.index) {
         cluster_violation(cluster, node, "an index was applied again or out of order");
     }
-    uint64_t hash = mix(node->state.hash, index);
-    for (size_t i = 0; i < size; i++) {
-        hash = (hash ^ bytes[i]) * 0x100000001b3ULL;
-    }
+    uint64_t hash = XXH3_64bits_withSeed(data, size, mix(node->state.hash, index));
     node->state = (struct cluster_state){index, hash, node->state.count + 1};
     if (cluster->term_at[index] == 0) {
         cluster->term_at[index] = term;
@@ -82,9 +80,18 @@ static void machine_apply(void *ctx, uint64_t index, uint64_t term, const void *
     acknowledge(node, index, term);
 }
 
-static uint8_t filler(const struct cluster_state *state, uint64_t at)
+enum { FILLER_BYTES = 512 };
+
+/* The bytes of an image from `at` on, in `block`. @return how many; `most` at most. */
+static size_t filler(const struct cluster_state *state, uint64_t at, uint64_t most,
+                     uint64_t block[FILLER_BYTES / 8], const uint8_t **ret_bytes)
 {
-    return (uint8_t)(mix(state->hash, at / 64) >> (at % 8));
+    uint64_t word = mix(state->hash, at / FILLER_BYTES), left = FILLER_BYTES - at % FILLER_BYTES;
+    for (unsigned i = 0; i < FILLER_BYTES / 8; i++) {
+        block[i] = word + i;
+    }
+    *ret_bytes = (const uint8_t *)block + at % FILLER_BYTES;
+    return left < most ? left : most;
 }
 
 static void machine_snapshot_begin(void *ctx)
@@ -106,9 +113,13 @@ static bool machine_snapshot_next(void *ctx, struct proto_buffer *out, size_t by
         LOCKSTEP_ASSERT(fine);
     }
     uint64_t end = node->image_at + bytes_target;
-    for (; node->image_at < end && node->image_at < node->cluster->options.image_bytes; node->image_at++) {
-        uint8_t byte = filler(&node->image, node->image_at);
-        (void)proto_buffer_append(out, &byte, 1);
+    end = end < node->cluster->options.image_bytes ? end : node->cluster->options.image_bytes;
+    while (node->image_at < end) {
+        uint64_t block[FILLER_BYTES / 8];
+        const uint8_t *bytes;
+        size_t size = filler(&node->image, node->image_at, end - node->image_at, block, &bytes);
+        (void)proto_buffer_append(out, bytes, size);
+        node->image_at += size;
     }
     return node->image_at < node->cluster->options.image_bytes;
 }
@@ -149,12 +160,17 @@ static bool machine_restore_feed(void *restore, const void *data, size_t size, c
     struct restoring *restoring = restore;
     const uint8_t *bytes = data;
     check_beside(restoring->node);
-    for (size_t i = 0; i < size; i++, restoring->at++) {
+    for (size_t i = 0, count = 1; i < size; i += count, restoring->at += count) {
+        uint64_t block[FILLER_BYTES / 8];
+        const uint8_t *expected;
         if (restoring->at < sizeof restoring->head) {
             restoring->head[restoring->at] = bytes[i];
             memcpy(&restoring->state, restoring->head, sizeof restoring->state);
-        } else if (bytes[i] != filler(&restoring->state, restoring->at - sizeof restoring->head)) {
-            (void)snprintf(message, message_size, "byte %" PRIu64 " of the image is wrong", restoring->at);
+            continue;
+        }
+        count = filler(&restoring->state, restoring->at - sizeof restoring->head, size - i, block, &expected);
+        if (memcmp(bytes + i, expected, count) != 0) {
+            (void)snprintf(message, message_size, "the block at byte %" PRIu64 " of the image is wrong", restoring->at);
             return false;
         }
     }

@@ -13,6 +13,8 @@ struct replica_machine cluster_machine(struct cluster_node *node);
 /* The list that every node is given. */
 void cluster_members(const struct cluster *cluster, struct replica_member *members);
 struct replica_callbacks cluster_callbacks(struct cluster_node *node);
+/* After a turn of `changed`. */
+void cluster_check_majorities(struct cluster *cluster, struct cluster_node *changed);
 
 extern const struct link_ops cluster_link_ops;
 void cluster_stream_drop(struct cluster_node *from, struct cluster_stream *stream);

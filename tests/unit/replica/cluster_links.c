@@ -110,6 +110,7 @@ bool cluster_stream_turn(struct cluster *cluster, unsigned a, unsigned b)
     if (stream->up && broken && cluster->now_ms >= stream->change_ms) {
         cluster_stream_drop(from, stream);
         stream->change_ms = cluster_soon(cluster, 100);
+        from->woken = true;
         replica_link_down(from->replica, now, to->id);
         if (is_refused(cluster, a, b)) {
             replica_link_gone(from->replica, now, to->id);
@@ -117,7 +118,7 @@ bool cluster_stream_turn(struct cluster *cluster, unsigned a, unsigned b)
         return true;
     }
     if (!stream->up && !broken && cluster->now_ms >= stream->change_ms) {
-        stream->up = true;
+        stream->up = from->woken = true;
         replica_link_up(from->replica, now, to->id, protocol_between(from, to));
         return true;
     }
@@ -128,6 +129,7 @@ bool cluster_stream_turn(struct cluster *cluster, unsigned a, unsigned b)
             cluster_violation(cluster, from, "it sent a frame that its peer does not know");
         }
         cluster->receiving = bytes;
+        to->woken = true;
         bool fine = replica_receive(to->replica, now, from->id, bytes, size);
         cluster->receiving = NULL;
         free(bytes);
@@ -135,6 +137,7 @@ bool cluster_stream_turn(struct cluster *cluster, unsigned a, unsigned b)
             cluster_violation(cluster, to, "it refused a frame");
         }
         if (!fine) {
+            from->woken = true;
             cluster_stream_drop(from, stream);
             stream->change_ms = cluster_soon(cluster, 100);
             replica_link_down(from->replica, now, to->id);
@@ -148,12 +151,15 @@ uint64_t cluster_stream_due(const struct cluster *cluster, unsigned a, unsigned 
 {
     const struct cluster_stream *stream = &cluster->streams[a][b];
     bool broken = stream->cut || stream->stale || !cluster->nodes[b].up;
-    if (!cluster_runs(&cluster->nodes[a]) || !stream->wanted) {
+    if (!cluster->nodes[a].up || !stream->wanted) {
         return UINT64_MAX;
+    }
+    if (!cluster_runs(&cluster->nodes[a])) {
+        return cluster->nodes[a].stalled_until_ms;
     }
     if (stream->up == broken) {
         return stream->change_ms;
     }
-    bool passes = stream->up && cluster_runs(&cluster->nodes[b]);
-    return passes ? simulated_frames_due(&stream->frames) : UINT64_MAX;
+    uint64_t due = stream->up ? simulated_frames_due(&stream->frames) : UINT64_MAX;
+    return due > cluster->nodes[b].stalled_until_ms ? due : cluster->nodes[b].stalled_until_ms;
 }
