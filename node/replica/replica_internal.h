@@ -298,6 +298,8 @@ struct replica {
     unsigned servers_count;
     struct replica_catch_up catch_up;
     struct replica_peer peers[REPLICA_MEMBERS_MAX]; /* the others */
+    uint64_t forgotten[REPLICA_MEMBERS_MAX]; /* a ring of the last node-ids that lost their places */
+    unsigned forgotten_count;
     uint64_t list_digest;
     uint64_t remind_ms;
 
@@ -489,6 +491,8 @@ void replica_peer_judge(struct replica *replica, struct replica_peer *peer);
 struct replica_peer *replica_visitor(struct replica *replica, uint64_t node_id, const char *address);
 struct replica_peer *replica_visitor_introduced(struct replica *replica, uint64_t node_id, const void *frame, size_t size);
 void replica_visitor_forget(struct replica *replica, struct replica_peer *peer);
+/* replica_members B6 */
+bool replica_was_forgotten(const struct replica *replica, uint64_t node_id);
 /* Forget those who are silent. */
 void replica_visitors_tick(struct replica *replica);
 /* Take over a configuration: places of peers, link addresses, own role. */

@@ -11,7 +11,9 @@
  *      may be old.
  *  B4  For B2 and B3, a node that is not a member has a place while it sends frames. The answers go to the address that it names.
  *  B5  A member takes the place of a node that is none. Only a node that is not a member itself can lack a place for one, while it
- *      reads an old configuration in the log of a leader that is not in it. */
+ *      reads an old configuration in the log of a leader that is not in it.
+ *  B6  The stream from a node may outlive its place. A later place has not seen the introduction on that stream, so the stream is
+ *      closed, and the node introduces itself again. It has made no mistake. */
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -181,9 +183,21 @@ void replica_peer_judge(struct replica *replica, struct replica_peer *peer)
 
 /* ---- places ---- */
 
+bool replica_was_forgotten(const struct replica *replica, uint64_t node_id)
+{
+    bool found = false;
+    for (unsigned i = 0; i < REPLICA_MEMBERS_MAX; i++) {
+        found = found || replica->forgotten[i] == node_id;
+    }
+    return found;
+}
+
 static void peer_remove(struct replica *replica, struct replica_peer *peer)
 {
     uint64_t generation = peer->feed_generation;
+    if (peer->met && !replica_was_forgotten(replica, peer->node_id)) {
+        replica->forgotten[replica->forgotten_count++ % REPLICA_MEMBERS_MAX] = peer->node_id;
+    }
     replica_stream_end(peer, "the member was removed");
     replica_reads_forget(replica, peer);
     replica_feed_drop(peer);

@@ -297,6 +297,9 @@ bool replica_receive_frame(struct replica *replica, struct replica_peer *peer, s
     if (frame->kind == WIRE_INTRODUCTION) {
         return replica_introduced(replica, peer, &frame->introduction);
     }
+    if (!peer->met && replica_was_forgotten(replica, peer->node_id)) {
+        return false; /* replica_members B6 */
+    }
     if (!peer->met) {
         return replica_refuse(replica, peer, "its first frame is not an introduction");
     }
