@@ -465,6 +465,11 @@ static enum replica_change_result move_node(struct replica *replica, const struc
     if (replica->voters_count > 1 && !can_spare(replica, server)) { /* nobody needs to reach the only one */
         return refuse(change, "the other members that answer are no majority: start them first");
     }
+    if (replica->voters_count > 1 && server->raft_id == replica->raft_id) {
+        /* The followers would answer to the new address, and an election timeout would pass. */
+        (void)replica_transfer(replica, (struct local_time){replica->now_ms}, 0);
+        return REPLICA_CHANGE_UNDER_WAY;
+    }
     if (may_change(replica)) {
         change_address(replica, server, &member);
         replica_pump(replica);
