@@ -59,9 +59,10 @@ void replica_introduce(struct replica *replica, struct replica_peer *peer)
         frame.introduction.knows = peer->speaker.incarnation;
     }
     const struct replica_server *newest = replica_newest_server(replica, peer->node_id);
-    size_t address_size = 0;
+    if (peer->protocol >= LINK_PROTOCOL_2 && (metadata->formed || peer->speaker.formation_id != 0)) {
+        frame.introduction.address_size = strlen(replica->address);
+    }
     if (metadata->formed && peer->protocol >= LINK_PROTOCOL_2) {
-        address_size = strlen(replica->address);
         frame.introduction.formation_id = metadata->formation_id;
         frame.introduction.configuration_index =
             replica->change.index > metadata->joined_index ? replica->change.index : metadata->joined_index;
@@ -72,7 +73,7 @@ void replica_introduce(struct replica *replica, struct replica_peer *peer)
         frame.introduction.replaced = peer->replaced;
         frame.introduction.outdated = peer->outdated;
     }
-    (void)replica_send_frame(replica, peer, &frame, replica->address, address_size);
+    (void)replica_send_frame(replica, peer, &frame, replica->address, frame.introduction.address_size);
     (void)replica_facts_send(replica, peer);
 }
 
@@ -241,6 +242,8 @@ static bool is_stranger(struct replica *replica, struct replica_peer *peer,
         bool is_known = peer->newcomer_ms != 0 && peer->newcomer.incarnation == speaker.incarnation;
         peer->newcomer_since_ms = is_known ? peer->newcomer_since_ms : replica->now_ms;
         peer->newcomer = speaker;
+        (void)snprintf(peer->newcomer_address, sizeof peer->newcomer_address, "%.*s", (int)introduction->address_size,
+                       introduction->address_size == 0 ? "" : (const char *)introduction->address);
         peer->newcomer_met_us = introduction->knows == replica->metadata.incarnation;
         peer->newcomer_ms = replica->now_ms;
     } else if (speaker.formation_id != 0 && speaker.formation_id == replica->metadata.formation_id &&

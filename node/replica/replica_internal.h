@@ -114,6 +114,7 @@ struct replica_peer {
     struct replica_speaker newcomer; /* a new directory that introduced itself at newcomer_ms */
     uint64_t newcomer_ms;
     uint64_t newcomer_since_ms; /* and when it came */
+    char newcomer_address[WIRE_ADDRESS_BYTES_MAX + 1]; /* by its own settings; "": not said */
     bool newcomer_met_us;       /* our stream reaches it */
     uint64_t replaced; /* the incarnation of a replaced directory that introduced itself; 0: none */
     uint64_t visit_ms; /* it was no member then: see replica_members B4 */

@@ -12,10 +12,13 @@
  *      and that it is no longer empty before it acknowledges anything. So an emptied log is noticed.
  *  P6  If the old directory answers before it is removed, and the new one does not, it was not lost. Then the new one goes.
  *  P7  The leader adds a new directory only if that has heard from it, at the address of the configuration. Else it could not be
- *      invited, and would be in the way of all other changes. */
+ *      invited, and would be in the way of all other changes.
+ *  P8  A node is added only with the addresses that its own settings give it. No member ever connects to a client address, so a
+ *      wrong one would show only when the node leads, and clients are sent there. */
 #include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
+#include <strings.h>
 
 #include "node/replica/replica_internal.h"
 
@@ -371,6 +374,19 @@ static bool is_address_used(const struct replica *replica, const struct replica_
     return false;
 }
 
+/* P8 */
+static bool has_other_addresses(const struct replica_peer *peer, struct replica_member_change *change)
+{
+    const char *own = peer->newcomer_address, *space = strchr(own, ' ');
+    if (space == NULL || strcasecmp(own, peer->address) == 0) {
+        return false;
+    }
+    (void)snprintf(change->why, sizeof change->why,
+                   "correct the addresses here or in peers of the new node, which has %" PRIu64 "=%.*s/%s",
+                   change->node_id, (int)(space - own), own, space + 1);
+    return true;
+}
+
 /* The leader connects to the given address before it changes anything. So a wrong address does no harm. */
 static enum replica_change_result add_node(struct replica *replica, struct replica_member_change *change)
 {
@@ -403,6 +419,9 @@ static enum replica_change_result add_node(struct replica *replica, struct repli
         peer = replica_visitor(replica, member.node_id, address);
         return peer == NULL ? refuse(change, "too many nodes ask this one: run the command again in ten seconds")
                             : REPLICA_CHANGE_UNDER_WAY;
+    }
+    if (has_newcomer(replica, peer) && has_other_addresses(peer, change)) {
+        return REPLICA_CHANGE_REFUSED;
     }
     if (has_newcomer(replica, peer) && peer->newcomer_met_us) { /* P7 */
         return let_join(replica, &member, peer, change);

@@ -106,7 +106,8 @@ static const char *decode_introduction(struct reader *reader, struct wire_introd
         introduction->voter = read_u64(reader);
         introduction->replaced = read_u64(reader);
         introduction->outdated = read_u64(reader);
-        if (introduction->formation_id == 0 && introduction->last_index == 0) {
+        bool waits = !introduction->formed && reader->left > 0;
+        if (introduction->formation_id == 0 && introduction->last_index == 0 && !waits) {
             return "introduction of a formed node without a log";
         }
         introduction->address_size = reader->left;
@@ -417,7 +418,7 @@ static void encode_introduction(struct writer *writer, const struct wire_introdu
     write_u8(writer, introduction->formed);
     write_u64(writer, introduction->knows);
     write_u64(writer, introduction->list_digest);
-    if (introduction->formation_id != 0 || introduction->last_index != 0) {
+    if (introduction->formation_id != 0 || introduction->last_index != 0 || introduction->address_size != 0) {
         write_u64(writer, introduction->formation_id);
         write_u64(writer, introduction->configuration_index);
         write_u64(writer, introduction->last_index);

@@ -4,7 +4,8 @@
  *               but for that of node facts
  *   introduction  u8 WIRE_VERSION, u64 incarnation, u8 formed, u64 knows, u64 list digest; from a formed node:
  *                 u64 formation id, u64 configuration index, u64 last index, u8 joined, u64 invited, u64 voter, u64 replaced,
- *                 u64 outdated, and the sender's "peer-address client-address"
+ *                 u64 outdated, and the sender's "peer-address client-address". A new node sends zeros and its addresses
+ *                 to a running cluster
  *   append        u8 version, u64 term, u64 prev index, u64 prev term, u64 leader commit, u32 n,
  *                 n times {u64 term, u8 type, u32 size}, then the bytes of the n entries
  *   append result u8 version, u64 term, u64 rejected, u64 last index, u16 features, u16 capacity
@@ -74,7 +75,7 @@ struct wire_introduction {
     bool formed;
     uint64_t knows;       /* the receiver's incarnation as the sender met it; 0: not met */
     uint64_t list_digest; /* of the first configuration; 0: no longer at hand */
-    /* replica_members.c. All 0 with peer protocol 1, and from a node that is not formed. */
+    /* replica_members.c. All 0 with peer protocol 1, and, except the address, from a node that is not formed. */
     uint64_t formation_id;        /* 0: not known */
     uint64_t configuration_index; /* of the newest committed configuration that the sender has applied */
     uint64_t last_index;          /* of the sender's log, or of its snapshot, on disk; > 0, but if it has joined */
