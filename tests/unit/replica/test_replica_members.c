@@ -309,8 +309,9 @@ static void end(struct world *world)
 
 static void run_seed(uint64_t with_seed)
 {
-    struct cluster_options options = cluster_options(5, with_seed);
-    options.members = 1 + 2 * (unsigned)(with_seed % 3);
+    struct cluster_options options = cluster_options(with_seed % 7 == 0 ? 7 : 5, with_seed);
+    options.members = options.nodes - 4 + 2 * (unsigned)(with_seed % 3);
+    options.segment_bytes = (uint64_t)32 * 1024;
     options.snapshot_after_bytes = 20000;
     struct world world = {.cluster = cluster_create(options)};
     struct cluster *cluster = world.cluster;
