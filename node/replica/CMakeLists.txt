@@ -3,6 +3,7 @@ lockstep_library(lockstep_replica
     SOURCES
         configuration.c
         replica.c
+        replica_addresses.c
         replica_apply.c
         replica_backup.c
         replica_ending.c

@@ -67,6 +67,7 @@ void replica_facts_tick(struct replica *replica)
         return;
     }
     replica->facts_ms = replica->now_ms + REPLICA_FACTS_MS;
+    replica_addresses_tick(replica);
     for (unsigned i = 0; i < REPLICA_MEMBERS_MAX; i++) {
         struct replica_peer *peer = &replica->peers[i];
         bool waits = peer->newcomer_ms != 0 && replica->now_ms <= peer->newcomer_ms + (uint64_t)2 * REPLICA_FACTS_MS;

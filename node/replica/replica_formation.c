@@ -308,6 +308,7 @@ bool replica_introduced(struct replica *replica, struct replica_peer *peer,
     peer->knows_us = introduction->knows;
     peer->list_digest = introduction->list_digest;
     peer->kept_index = news ? 0 : peer->kept_index;
+    replica_address_stated(peer, introduction);
     learn_from(replica, peer);
     end_if_replaced(replica, peer, introduction);
     end_if_outdated(replica, peer, introduction);

@@ -10,6 +10,7 @@
  *   replica_receive.c          frames to raft's messages
  *   replica_read.c             proofs of leadership for reads
  *   replica_members.c          the configuration: who they are, where they live, whose frames count
+ *   replica_addresses.c        where to connect to a node that may have moved
  *   replica_replace.c          a new directory in the place of a lost one
  *   replica_snapshot_take.c    our own snapshots
  *   replica_snapshot_send.c    streams to followers
@@ -97,6 +98,9 @@ struct replica_peer {
     uint64_t node_id; /* 0: the place is free */
     uint64_t raft_id; /* raft's name for who speaks, or for the newest directory as long as nobody does */
     char address[WIRE_ADDRESS_BYTES_MAX + 1]; /* as in the configuration */
+    char stated[REPLICA_ADDRESS_BYTES_MAX + 1]; /* the peer address in its introduction; "": none */
+    char dialed[REPLICA_ADDRESS_BYTES_MAX + 1]; /* the one that the link has, since dialed_ms */
+    uint64_t dialed_ms;
     bool voter;
     bool connected;    /* our stream to it is up and opened with our introduction */
     bool reached;      /* it was connected once; for the log */
@@ -301,6 +305,7 @@ struct replica {
     struct replica_peer peers[REPLICA_MEMBERS_MAX]; /* the others */
     uint64_t forgotten[REPLICA_MEMBERS_MAX]; /* a ring of the last node-ids that lost their places */
     unsigned forgotten_count;
+    bool address_changed; /* replica_addresses A3 */
     uint64_t list_digest;
     uint64_t remind_ms;
 
@@ -468,6 +473,13 @@ void replica_reads_forget(struct replica *replica, const struct replica_peer *pe
 uint64_t replica_reads_deadline(const struct replica *replica);
 void replica_read_asked(struct replica *replica, struct replica_peer *peer, const struct wire_read *read);
 void replica_read_answered(struct replica *replica, struct replica_peer *peer, const struct wire_read *read);
+
+/* ---- replica_addresses.c ---- */
+/* `addresses` is "peer-address client-address ...", as in a configuration. */
+void replica_address_set(struct replica *replica, struct replica_peer *peer, const char *addresses);
+void replica_address_stated(struct replica_peer *peer, const struct wire_introduction *introduction);
+/* Every REPLICA_FACTS_MS. */
+void replica_addresses_tick(struct replica *replica);
 
 /* ---- replica_members.c ---- */
 struct replica_peer *replica_peer_find(struct replica *replica, uint64_t node_id);

@@ -243,7 +243,7 @@ static struct replica_peer *peer_add(struct replica *replica, uint64_t node_id)
     return peer;
 }
 
-static void peer_set(struct replica *replica, const struct replica_server *server, const struct replica_member *member)
+static void peer_set(struct replica *replica, const struct replica_server *server)
 {
     struct replica_peer *peer = replica_peer_find(replica, server->node_id);
     if (peer == NULL) {
@@ -254,14 +254,8 @@ static void peer_set(struct replica *replica, const struct replica_server *serve
         peer->raft_id = server->raft_id;
     }
     if (strcmp(peer->address, server->address) != 0) {
-        struct replica_member before;
-        const struct raft_server present = {.id = server->raft_id, .address = peer->address};
-        bool moved = !replica_member_parse(&present, &before) || strcmp(before.peer_address, member->peer_address) != 0;
-        memcpy(peer->address, server->address, strlen(server->address) + 1);
+        replica_address_set(replica, peer, server->address);
         peer->newcomer_ms = 0; /* a directory that still waits introduces itself again */
-        if (moved) {
-            replica->link->ops->set_peer(replica->link, server->node_id, member->peer_address);
-        }
     }
 }
 
@@ -277,12 +271,13 @@ static bool is_unchanged(const struct replica *replica, const struct raft_config
     return same;
 }
 
-static void take_server(struct replica *replica, const struct raft_server *from, struct replica_member *ret_member)
+static void take_server(struct replica *replica, const struct raft_server *from)
 {
+    struct replica_member member;
     struct replica_server *server = &replica->servers[replica->servers_count++];
-    bool parsed = replica_member_parse(from, ret_member);
+    bool parsed = replica_member_parse(from, &member);
     LOCKSTEP_ASSERT(parsed);
-    *server = (struct replica_server){.raft_id = from->id, .node_id = ret_member->node_id, .role = from->role};
+    *server = (struct replica_server){.raft_id = from->id, .node_id = member.node_id, .role = from->role};
     memcpy(server->address, from->address, strlen(from->address) + 1);
     replica->voters_count += from->role == RAFT_VOTER;
     if (from->id == replica->raft_id) {
@@ -293,7 +288,6 @@ static void take_server(struct replica *replica, const struct raft_server *from,
 
 void replica_members_set(struct replica *replica, const struct raft_configuration *configuration)
 {
-    struct replica_member members[WIRE_SERVERS_MAX];
     LOCKSTEP_ASSERT(configuration->n <= WIRE_SERVERS_MAX);
     if (configuration->n == 0 || is_unchanged(replica, configuration)) {
         return; /* A node that joins has no configuration before its first entry, and keeps the list of its settings. */
@@ -301,14 +295,16 @@ void replica_members_set(struct replica *replica, const struct raft_configuratio
     replica->voters_count = replica->servers_count = 0;
     replica->voter = replica->listed = false;
     for (unsigned i = 0; i < configuration->n; i++) {
-        take_server(replica, &configuration->servers[i], &members[i]);
+        take_server(replica, &configuration->servers[i]);
     }
     for (unsigned i = 0; i < configuration->n; i++) {
         const struct replica_server *server = &replica->servers[i];
         if (server->node_id == replica->config.node_id) {
+            size_t size = strcspn(server->address, " ") + 1;
+            replica->address_changed |= strncmp(replica->address, server->address, size) != 0;
             memcpy(replica->address, server->address, strlen(server->address) + 1);
         } else if (!replica_is_superseded(replica, server)) {
-            peer_set(replica, server, &members[i]);
+            peer_set(replica, server);
         }
     }
     for (unsigned i = 0; i < REPLICA_MEMBERS_MAX; i++) {
@@ -336,8 +332,7 @@ struct replica_peer *replica_visitor(struct replica *replica, uint64_t node_id, 
     struct replica_peer *peer = peer_add(replica, node_id); /* there is room */
     peer->raft_id = node_id;
     peer->visit_ms = replica->now_ms;
-    memcpy(peer->address, address, strlen(address) + 1);
-    replica->link->ops->set_peer(replica->link, node_id, member.peer_address);
+    replica_address_set(replica, peer, address);
     return peer;
 }
 

@@ -432,8 +432,8 @@ static enum replica_change_result add_node(struct replica *replica, struct repli
                                      "directory, and the members and itself in peers; then run this command again");
 }
 
-/* Whether those who answer are a majority without `server`. */
-static bool can_spare(const struct replica *replica, const struct replica_server *server)
+/* Whether those who answer are a majority without `server`. If it `stays` a member, the majority is as large as before. */
+static bool can_spare(const struct replica *replica, const struct replica_server *server, bool stays)
 {
     unsigned voters = 0;
     unsigned there = 0;
@@ -445,7 +445,7 @@ static bool can_spare(const struct replica *replica, const struct replica_server
                      answers(replica, replica_peer_of((struct replica *)(uintptr_t)replica, other->raft_id));
         }
     }
-    return there > voters / 2;
+    return there > (stays ? replica->voters_count : voters) / 2;
 }
 
 static enum replica_change_result remove_node(struct replica *replica, const struct replica_server *server,
@@ -453,7 +453,7 @@ static enum replica_change_result remove_node(struct replica *replica, const str
 {
     change->percent = 0;
     change->incarnation = server->raft_id;
-    if (!can_spare(replica, server)) {
+    if (!can_spare(replica, server, false)) {
         return refuse(change, "the other members that answer are no majority: start them first");
     }
     if (server->raft_id == replica->raft_id) {
@@ -481,11 +481,13 @@ static enum replica_change_result move_node(struct replica *replica, const struc
     if (is_address_used(replica, change)) {
         return refuse(change, "another member has this address");
     }
-    if (replica->voters_count > 1 && !can_spare(replica, server)) { /* nobody needs to reach the only one */
-        return refuse(change, "the other members that answer are no majority: start them first");
+    if (replica->voters_count > 1 && !can_spare(replica, server, true)) { /* nobody needs to reach the only one */
+        return refuse(change, replica->voters_count == 2
+                                  ? "one of two members is no majority: remove this node, and add it with its new addresses"
+                                  : "the other members that answer are no majority: start them first");
     }
     if (replica->voters_count > 1 && server->raft_id == replica->raft_id) {
-        /* The followers would answer to the new address, and an election timeout would pass. */
+        /* Clients and followers would look for the leader where it does not listen yet. */
         (void)replica_transfer(replica, (struct local_time){replica->now_ms}, 0);
         return REPLICA_CHANGE_UNDER_WAY;
     }

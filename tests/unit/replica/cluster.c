@@ -102,7 +102,7 @@ void cluster_members(const struct cluster *cluster, struct replica_member *membe
         memset(member, 0, sizeof *member);
         member->node_id = i + 1;
         member->voter = true;
-        (void)snprintf(member->peer_address, sizeof member->peer_address, "node%u:7001", i + 1);
+        memcpy(member->peer_address, cluster->nodes[i].address, sizeof member->peer_address);
         (void)snprintf(member->client_address, sizeof member->client_address, "node%u:7000", i + 1);
     }
 }
@@ -207,6 +207,7 @@ struct cluster *cluster_create(struct cluster_options options)
         struct cluster_node *node = &cluster->nodes[i];
         node->cluster = cluster;
         node->id = i + 1;
+        (void)snprintf(node->address, sizeof node->address, "node%u:7001", i + 1);
         node->link.ops = &cluster_link_ops;
         node->disk = simulated_disk_create(&cluster->random);
     }

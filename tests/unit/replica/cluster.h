@@ -51,6 +51,7 @@ struct cluster_node {
     struct replica_state_max state_max;
     unsigned feature_level_max; /* of its program; 0: that of this one. 1: it speaks peer protocol 1 only */
     int64_t wall_ahead_ms; /* by so much its wall clock is wrong */
+    char address[REPLICA_ADDRESS_BYTES_MAX + 1]; /* where it listens for its peers */
     bool misled;  /* the list in its settings has a wrong address */
     bool up;      /* a process runs */
     uint64_t stalled_until_ms; /* stopped till then (SIGSTOP): it neither hears nor acts, and its clock goes on */
@@ -84,10 +85,12 @@ struct cluster_node {
 struct cluster_stream {
     bool wanted; /* set_peer() */
     bool up;
-    bool stale;  /* it led to a process that is gone */
+    bool stale;  /* it led to a process that is gone, or to another address */
+    bool astray; /* the peer does not listen at `address` */
     bool cut;    /* nothing passes; the sender does not know yet */
     uint64_t change_ms; /* next: connect, or notice the cut */
     struct simulated_frames frames;
+    char address[REPLICA_ADDRESS_BYTES_MAX + 1];
 };
 
 struct cluster_options {
@@ -155,6 +158,8 @@ void cluster_crash(struct cluster *cluster, unsigned node);
 /* Lose the directory of a node that is down. It gets an empty one, and the administrator begins to replace it. */
 void cluster_lose(struct cluster *cluster, unsigned node);
 bool cluster_is_replaced(struct cluster *cluster);
+/* A node that is down gets another peer address, in the settings of all nodes. */
+void cluster_relocate(struct cluster *cluster, unsigned node, const char *address);
 /* From `a` to `b` only. */
 void cluster_cut(struct cluster *cluster, unsigned a, unsigned b, bool cut);
 void cluster_isolate(struct cluster *cluster, unsigned node, bool isolated);
@@ -191,12 +196,14 @@ struct cluster_story {
 };
 struct cluster_story cluster_story(struct cluster_options options);
 void cluster_sure_start(struct cluster *cluster, unsigned node);
-/* An administrator begins a change: `node` gets the addresses that the settings of a new cluster give it. */
+/* An administrator begins a change: `node` gets the addresses of its settings. */
 void cluster_change_begin(struct cluster *cluster, enum replica_membership how, unsigned node);
 /* Until it is done. */
 void cluster_sure_change(struct cluster *cluster);
 /* Both. */
 void cluster_change(struct cluster *cluster, enum replica_membership how, unsigned node);
+/* Move a node, and restart it at that peer address. */
+void cluster_move(struct cluster *cluster, unsigned node, const char *address);
 /* Lose the directory of a node, and replace it. */
 void cluster_replace(struct cluster *cluster, unsigned node);
 

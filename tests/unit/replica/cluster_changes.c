@@ -2,6 +2,7 @@
 #include "cluster_internal.h"
 
 #include <stdio.h>
+#include <string.h>
 
 #include "node/replica/replica_internal.h"
 
@@ -62,7 +63,7 @@ void cluster_change_begin(struct cluster *cluster, enum replica_membership how, 
 {
     struct replica_member_change *change = &cluster->replacement;
     *change = (struct replica_member_change){.kind = how, .node_id = node + 1};
-    (void)snprintf(change->peer_address, sizeof change->peer_address, "node%u:7001", node + 1);
+    memcpy(change->peer_address, cluster->nodes[node].address, sizeof change->peer_address);
     (void)snprintf(change->client_address, sizeof change->client_address, "node%u:7000", node + 1);
     cluster->replace_ms = cluster->now_ms;
 }
@@ -71,4 +72,14 @@ void cluster_change(struct cluster *cluster, enum replica_membership how, unsign
 {
     cluster_change_begin(cluster, how, node);
     cluster_sure_change(cluster);
+}
+
+void cluster_move(struct cluster *cluster, unsigned node, const char *address)
+{
+    cluster_change_begin(cluster, REPLICA_MOVE, node);
+    (void)snprintf(cluster->replacement.peer_address, REPLICA_ADDRESS_BYTES_MAX, "%s", address);
+    cluster_sure_change(cluster);
+    cluster_crash(cluster, node);
+    cluster_relocate(cluster, node, address);
+    cluster_sure_start(cluster, node);
 }

@@ -1,6 +1,7 @@
 /* Streams between the nodes: they delay, black-hole, break and come back. */
 #include "cluster_internal.h"
 
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -47,6 +48,10 @@ static void link_set_peer(struct link *link, uint64_t peer_id, const char *addre
     struct cluster_stream *stream = stream_of(node, peer_id);
     if (address == NULL) {
         cluster_stream_drop(node, stream);
+    } else if (strcmp(stream->address, address) != 0) {
+        (void)snprintf(stream->address, sizeof stream->address, "%s", address);
+        stream->astray = strcmp(address, node->cluster->nodes[peer_id - 1].address) != 0;
+        stream->stale = stream->up;
     }
     stream->wanted = address != NULL;
     stream->change_ms = node->cluster->now_ms;
@@ -80,6 +85,15 @@ void cluster_stream_drop(struct cluster_node *from, struct cluster_stream *strea
     stream->stale = false;
 }
 
+void cluster_relocate(struct cluster *cluster, unsigned node, const char *address)
+{
+    LOCKSTEP_ASSERT(!cluster->nodes[node].up);
+    (void)snprintf(cluster->nodes[node].address, sizeof cluster->nodes[node].address, "%s", address);
+    for (unsigned i = 0; i < cluster->options.nodes; i++) {
+        cluster->streams[i][node].astray = strcmp(cluster->streams[i][node].address, address) != 0;
+    }
+}
+
 uint64_t cluster_soon(struct cluster *cluster, uint64_t most_ms)
 {
     return cluster->now_ms + 1 + simulated_random(&cluster->random, most_ms);
@@ -106,7 +120,7 @@ bool cluster_stream_turn(struct cluster *cluster, unsigned a, unsigned b)
     if (!cluster_runs(from) || !stream->wanted) {
         return false;
     }
-    bool broken = stream->cut || stream->stale || !to->up;
+    bool broken = stream->cut || stream->stale || stream->astray || !to->up;
     if (stream->up && broken && cluster->now_ms >= stream->change_ms) {
         cluster_stream_drop(from, stream);
         stream->change_ms = cluster_soon(cluster, 100);
@@ -150,7 +164,7 @@ bool cluster_stream_turn(struct cluster *cluster, unsigned a, unsigned b)
 uint64_t cluster_stream_due(const struct cluster *cluster, unsigned a, unsigned b)
 {
     const struct cluster_stream *stream = &cluster->streams[a][b];
-    bool broken = stream->cut || stream->stale || !cluster->nodes[b].up;
+    bool broken = stream->cut || stream->stale || stream->astray || !cluster->nodes[b].up;
     if (!cluster->nodes[a].up || !stream->wanted) {
         return UINT64_MAX;
     }

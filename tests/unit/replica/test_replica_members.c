@@ -120,6 +120,12 @@ static void finish(struct world *world)
     if (world->cluster->replacement.kind == REPLICA_REMOVE && world->is_member[world->changed]) {
         leave(world, world->changed);
     }
+    const struct replica_member_change *change = &world->cluster->replacement;
+    if (change->kind == REPLICA_MOVE && strcmp(world->cluster->nodes[world->changed].address, change->peer_address) != 0) {
+        crash(world, world->changed);
+        cluster_relocate(world->cluster, world->changed, change->peer_address);
+        start(world, world->changed);
+    }
 }
 
 /* A new directory was lost after it had its vote: the administrator has heard that the change is done, or what is in the way of one. */
@@ -180,6 +186,9 @@ static enum replica_membership random_change(const struct world *world, unsigned
     }
     if (members_count(world) >= 3 && chance(world, 2) == 0) {
         return REPLICA_REPLACE;
+    }
+    if (members_count(world) == 2) {
+        return REPLICA_REMOVE; /* one of two cannot move */
     }
     return members_count(world) == 1 || chance(world, 3) == 0 ? REPLICA_MOVE : REPLICA_REMOVE;
 }

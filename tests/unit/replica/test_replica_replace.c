@@ -246,6 +246,9 @@ static void a_member_moves(void **state)
     (void)snprintf(cluster->replacement.client_address, REPLICA_ADDRESS_BYTES_MAX, "elsewhere:7000");
     cluster->replace_ms = cluster->now_ms;
     assert_true(cluster_run_until(cluster, cluster_is_replaced, 20000));
+    cluster_crash(cluster, story.lost);
+    cluster_relocate(cluster, story.lost, "elsewhere:7001");
+    cluster_sure_start(cluster, story.lost);
     cluster_converge(cluster);
     for (unsigned i = 0; i < 3; i++) {
         struct replica_status status = cluster_status(cluster, i);
@@ -280,9 +283,7 @@ static void the_only_member_moves_and_gets_company(void **state)
 {
     (void)state;
     struct cluster *cluster = cluster_formed(cluster_options_of(1, 2, seed));
-    cluster_change_begin(cluster, REPLICA_MOVE, 0);
-    (void)snprintf(cluster->replacement.peer_address, REPLICA_ADDRESS_BYTES_MAX, "elsewhere:7001");
-    cluster_sure_change(cluster);
+    cluster_move(cluster, 0, "elsewhere:7001");
     cluster_sure_start(cluster, 1);
     cluster_change(cluster, REPLICA_ADD, 1);
     cluster_converge(cluster);
