@@ -1,7 +1,9 @@
 /* `lockstep cluster backup FILE`: writes the file as a whole or not at all.
  *
  *   W1  FILE is replaced only by a complete backup that is on the disk. Until then the bytes go to a file beside it, which only its
- *       owner can read, and which is removed if the command fails or is interrupted. */
+ *       owner can read, and which is removed if the command fails or is interrupted.
+ *   W2  That file gets a name only when it is complete, so SIGKILL and a power failure leave no part of a backup. This needs
+ *       O_TMPFILE and /proc. Without them, for example on NFS, the file is named FILE.XXXXXX from the beginning. */
 #include <endian.h>
 #include <errno.h>
 #include <fcntl.h>
@@ -22,6 +24,7 @@ struct backup {
     const struct cli *cli;
     const char *path;
     int directory, file;
+    char unnamed[32]; /* W2: the path of `file` in /proc; "": it has a name */
     bool shows; /* standard error is a terminal */
     char shown[64];
     struct lockstep_backup state;
@@ -58,6 +61,37 @@ static int fail_with(const struct backup *backup, const char *what, int error)
                       strerror(error));
 }
 
+/* W2 */
+static bool create_unnamed(struct backup *backup)
+{
+    backup->file = openat(backup->directory, ".", O_TMPFILE | O_RDWR | O_CLOEXEC, 0600);
+    if (backup->file < 0) {
+        return false;
+    }
+    (void)snprintf(backup->unnamed, sizeof backup->unnamed, "/proc/self/fd/%d", backup->file);
+    if (access(backup->unnamed, F_OK) != 0) {
+        (void)close(backup->file);
+        backup->unnamed[0] = '\0';
+    }
+    return backup->unnamed[0] != '\0';
+}
+
+/* A link cannot replace FILE, so the file needs a free name beside it for a moment. */
+static bool name_part(const struct backup *backup)
+{
+    enum { TRIES_MAX = 100 };
+    char name[sizeof part];
+    errno = EEXIST;
+    for (unsigned i = 0; i < TRIES_MAX && errno == EEXIST; i++) {
+        (void)snprintf(name, sizeof name, "%s.%06x", backup->path, (unsigned)getpid() + i);
+        if (linkat(AT_FDCWD, backup->unnamed, AT_FDCWD, name, AT_SYMLINK_FOLLOW) == 0) {
+            memcpy(part, name, strlen(name) + 1);
+            return true;
+        }
+    }
+    return false;
+}
+
 /* @return CLI_EXIT_OK, or the exit code after a message. */
 static int create_part(struct backup *backup)
 {
@@ -74,11 +108,15 @@ static int create_part(struct backup *backup)
         return fail_with(backup, "open the directory of", errno);
     }
     size = snprintf(part, sizeof part, "%s.XXXXXX", backup->path);
-    if (size >= (int)sizeof part) {
+    if (size >= (int)sizeof part || size - directory_bytes > NAME_MAX) {
         return fail_with(backup, "create", ENAMETOOLONG);
     }
+    bool is_unnamed = create_unnamed(backup);
+    if (is_unnamed) {
+        part[0] = '\0';
+    }
     remove_part_on_signals();
-    backup->file = mkostemp(part, O_CLOEXEC); /* with mode 0600 */
+    backup->file = is_unnamed ? backup->file : mkostemp(part, O_CLOEXEC); /* with mode 0600 */
     return backup->file < 0 ? fail_with(backup, "create a file beside", errno) : CLI_EXIT_OK;
 }
 
@@ -161,6 +199,9 @@ static int replace_file(struct backup *backup)
     }
     if (fsync(backup->file) != 0) {
         return fail_with(backup, "write", errno);
+    }
+    if (backup->unnamed[0] != '\0' && !name_part(backup)) {
+        return fail_with(backup, "create a file beside", errno);
     }
     if (rename(part, backup->path) != 0) {
         return fail_with(backup, "replace", errno);

@@ -65,11 +65,14 @@ json "d['bytes'] == $(stat -c %s "$file") and d['index'] > 0 and d['node_id'] in
 sum=$(sha256sum <"$file")
 
 story "an interrupted backup leaves the former one, and its node is free for the next client"
-for signal in HUP TERM; do # bash lets its jobs ignore SIGINT
+signals=(HUP TERM) # bash lets its jobs ignore SIGINT
+if python3 -c 'import os, sys; os.open(sys.argv[1], os.O_TMPFILE | os.O_RDWR)' "$dir/files" 2>/dev/null; then
+    signals+=(KILL) # backup_file W2
+fi
+for signal in "${signals[@]}"; do
     begin_backup
-    equal "$(find "$dir/files" -type f | wc -l)" 2 "files in the middle of a backup"
     kill -"$signal" "$backup_pid"
-    kill -CONT "$backup_pid"
+    kill -CONT "$backup_pid" 2>/dev/null
     wait "$backup_pid" && fail "the interrupted backup says that it is complete"
     untouched
 done
