@@ -30,6 +30,7 @@ lockstep_command_test(system_hostile COMMAND "${stories}/hostile.sh" LABELS syst
 lockstep_command_test(system_endings COMMAND "${stories}/endings.sh" LABELS system TIMEOUT 120)
 lockstep_command_test(system_backup COMMAND "${stories}/backup.sh" LABELS system TIMEOUT 300)
 lockstep_command_test(system_members COMMAND "${stories}/members.sh" LABELS system TIMEOUT 300)
+lockstep_command_test(system_old_copies COMMAND "${stories}/old_copies.sh" LABELS system TIMEOUT 300)
 lockstep_command_test(system_replace COMMAND "${stories}/replace.sh" LABELS system TIMEOUT 300)
 lockstep_command_test(system_recover COMMAND "${stories}/recover.sh" LABELS system TIMEOUT 300)
 lockstep_command_test(system_load COMMAND "${stories}/load.sh" LABELS system TIMEOUT 300)

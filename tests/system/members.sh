@@ -1,6 +1,6 @@
 #!/bin/bash
-# A cluster grows from one node to three and shrinks again while clients are busy, and notices an old copy of a data directory
-# (docs/operations.md, "Add or remove a node").
+# A cluster grows from one node to three and shrinks again while clients are busy
+# (docs/operations.md, "Add, remove or move a node").
 # shellcheck disable=SC1091,SC2154 # lib.sh sets lockstep, dir and bin
 . "$(dirname "$0")/lib.sh"
 . "$(dirname "$0")/answers.sh"
@@ -17,6 +17,15 @@ next_fence()
 healthy()
 {
     "$lockstep" cluster status --check >/dev/null 2>&1
+}
+
+# Sets peer and client.
+choose_addresses()
+{
+    local ports
+    ports=$(PYTHONPATH="$source_dir/tests/compat" python3 -c 'import cluster; print(*cluster.free_ports(2))')
+    peer=127.0.0.1:${ports% *}
+    client=127.0.0.1:${ports#* }
 }
 
 story "one node becomes three under load, and no client has an error to handle (seed $seed)"
@@ -44,27 +53,25 @@ expect_code 117 "$lockstep" cluster remove 9
 says "node 9 is not a member of this cluster"
 expect_code 0 "$lockstep" cluster status --check
 
-story "a node that comes back with an old copy of its directory is named, and replaced"
-old=$(($(leader) % 3 + 1))
-local_cluster kill "$old"
-cp -r "$dir/cluster/node-$old/data" "$dir/copy"
-local_cluster restart "$old" >/dev/null || fail "node $old does not come back"
-wait_until 30 "the cluster to be healthy" healthy
-sleep 2 # tidy: sleep because nodes tell each other once a second how much they have on disk, and nothing shows it
-local_cluster kill "$old"
-rm -rf "$dir/cluster/node-$old/data"
-mv "$dir/copy" "$dir/cluster/node-$old/data"
-local_cluster restart "$old" >/dev/null 2>&1
-wait_until 10 "node $old to end" grep -q 'event=exit code=6 ' "$dir/cluster/node-$old/log"
-expect_code 119 "$lockstep" cluster status --check
-says "OUTDATED: node $old came back with an old copy"
-local_cluster replace "$old" >"$dir/out" || fail "it does not replace node $old"
-expect_code 0 "$lockstep" cluster status --check
+story "a mistyped address of a new node changes nothing, and the corrected command adds it"
+hold_refusing_address
+choose_addresses
+"$bin/lockstepd" --node-id=4 --cluster=local --data-dir="$dir/fourth" --listen="$client" --peer-listen="$peer" \
+    --peers="$(grep -o '[0-9]=[0-9.:/]*' "$dir/cluster/node-1/lockstepd.conf" | tr '\n' ,)4=$peer/$client" 2>"$dir/fourth.log" &
+fourth=$!
+children+=("$fourth")
+expect_code 119 "$lockstep" cluster add "4=$refusing/$client"
+says "REFUSED: no new node answers at this address"
+expect_code 119 "$lockstep" cluster add "4=$peer/$refusing"
+says "REFUSED: correct the addresses .* 4=$peer/$client"
+expect_code 117 "$lockstep" cluster remove 4
+says "its members are 1, 2, 3"
+expect_code 0 "$lockstep" cluster add "4=$peer/$client"
+expect_code 0 "$lockstep" cluster remove 4
+wait_until 30 "node 4 to end" has_ended "$fourth"
 
 story "a node moves to other addresses"
-ports=$(PYTHONPATH="$source_dir/tests/compat" python3 -c 'import cluster; print(*cluster.free_ports(2))')
-peer=127.0.0.1:${ports% *}
-client=127.0.0.1:${ports#* }
+choose_addresses
 expect_code 0 "$lockstep" cluster move "3=$peer/$client"
 says "^node 3 is known at its new addresses"
 sed -i "s/^listen = .*/listen = $client/; s/^peer-listen = .*/peer-listen = $peer/" "$dir/cluster/node-3/lockstepd.conf"
