@@ -436,7 +436,10 @@ enum node_exit node_run(const struct config *config, struct logger *logger)
         code = NODE_EXIT_ADDRESS;
         goto close_replica;
     }
-    serve(&node);
+    if ((code = http_child_open(&node)) == NODE_EXIT_OK) {
+        serve(&node);
+        http_child_close(&node);
+    }
 
 close_replica:
     replica_stop(&node);

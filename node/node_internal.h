@@ -8,6 +8,7 @@
 #include "node/sockets/connection.h"
 #include "node/core/core.h"
 #include "node/sockets/listener.h"
+#include "node/http_child.h"
 #include "node/loop.h"
 #include "node/node.h"
 #include "node/storage/disk_real.h"
@@ -37,6 +38,7 @@ struct node {
     struct core *core;
     struct link *link;
     struct replica *replica; /* NULL before replica_open() returned: its callbacks may come earlier */
+    struct http_child http;
     enum node_phase phase;
     struct local_time phase_deadline;
     enum node_exit code;              /* with which it ends, once that is known */

@@ -30,6 +30,15 @@ void node_measure(void *ctx, struct metrics *metrics)
     metrics->connections[0] = connections.open;
     metrics->connections_refused_total[0] = connections.refused;
 
+    struct certificates_facts tls = certificates_facts(node->certificates);
+    metrics->has_certificates = node->certificates != NULL;
+    metrics->certificate_expiry_timestamp_seconds[METRICS_FILE_CERTIFICATE] = tls.expiry.certificate;
+    metrics->certificate_expiry_timestamp_seconds[METRICS_FILE_CA] = tls.expiry.ca;
+    metrics->certificate_reload_failed[0] = tls.last_reload_failed;
+    metrics->certificate_reload_failures_total[0] = tls.reload_failures;
+    metrics->tls_connections[0] = connections.tls_open;
+    metrics->tls_failures_total[0] = connections.tls_failures;
+
     struct timespec cpu;
     size_t resident = 0;
     if (clock_gettime(CLOCK_PROCESS_CPUTIME_ID, &cpu) == 0) {

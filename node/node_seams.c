@@ -255,6 +255,7 @@ static void on_closed(void *ctx, uint64_t connection)
 {
     struct node *node = ctx;
     core_connection_closed(node->core, connection);
+    http_child_connection_closed(node, connection);
 }
 
 static bool on_receive(void *ctx, uint64_t connection, struct proto_bytes body)

@@ -67,6 +67,8 @@
     X(refused_total, COUNTER, STATUS, NUMBER, "Replies with a status other than OK.")              \
     X(quota_used_ratio, GAUGE, IDENTITY, RATIO,                                                    \
       "Use of an identity's fullest quota, for the 100 identities with the highest use.")          \
+    X(tls_connections, GAUGE, NONE, NUMBER, "Open client connections that use TLS.")               \
+    X(tls_failures_total, COUNTER, NONE, NUMBER, "Client connections whose TLS handshake failed.") \
     X(certificate_expiry_timestamp_seconds, GAUGE, FILE, NUMBER,                                   \
       "Unix time at which the loaded tls-certificate or tls-ca expires. Absent without TLS.")      \
     X(certificate_reload_failed, GAUGE, NONE, NUMBER,                                              \

@@ -17,6 +17,7 @@
     X("replication", "Connections between the nodes, elections, and the log.")                                      \
     X("tls", "Encryption, and the identities of nodes and clients.")                                                \
     X("proposals", "How requests are batched into log entries. The defaults suit nearly everyone.")                 \
+    X("http", "Metrics and health checks over HTTP.")                                                               \
     X("log", "Log messages on standard error, one line per event.")
 
 #define CONFIG_SECOND 1000ULL
@@ -29,6 +30,7 @@
 
 #define CONFIG_CLIENT_PORT 7400
 #define CONFIG_PEER_PORT   7500
+#define CONFIG_HTTP_PORT   7480
 
 /*    field  name  section  type  default  min  max  help */
 #define CONFIG_KEYS(X)                                                                                              \
@@ -147,6 +149,10 @@
       "Check the invariants of the state, and stop the node if one is broken. sampled checks now and then while "   \
       "the state is small, for less than a hundredth of the time. always checks after every log entry, for "        \
       "tests.")                                                                                                     \
+                                                                                                                    \
+    X(http_listen, "http-listen", "http", ADDRESS, "", CONFIG_HTTP_PORT, 0,                                         \
+      "Address and port for /metrics, /livez, /readyz and /leader, without TLS or authentication. If it is set, "   \
+      "the node starts and supervises lockstep-http. The default port is 7480.")                                    \
                                                                                                                     \
     X(log_level, "log-level", "log", LEVEL, "info", 0, 0,                                                           \
       "The least important level that is logged.")                                                                  \

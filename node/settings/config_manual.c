@@ -42,7 +42,7 @@ void config_print_man(FILE *out)
     man_page_section(out, "ENVIRONMENT", "");
     man_page_item(out, "LOCKSTEPD_CONFIG", "The settings file, if --config is not given.");
     man_page_item(out, "LOCKSTEPD_NAME", "The setting NAME, in capitals and with _ instead of -.");
-    man_page_section(out, "SEE ALSO", "lockstepd.conf(5), lockstep(1)");
+    man_page_section(out, "SEE ALSO", "lockstepd.conf(5), lockstep-http(8), lockstep(1)");
 }
 
 static void print_setting(enum config_key key, FILE *out)

@@ -21,6 +21,8 @@ static const char *sample_value(enum config_key key)
     switch ((int)key) {
     case CONFIG_KEY_node_id:
         return "1";
+    case CONFIG_KEY_http_listen:
+        return "127.0.0.1:7480";
     case CONFIG_KEY_cluster:
         return "example";
     case CONFIG_KEY_tls_certificate:

@@ -17,7 +17,8 @@ import unittest
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 BIN = pathlib.Path(sys.argv.pop(1))
-PAGES = (("lockstep", "man"), ("lockstepd", "man"), ("lockstepd", "man-conf"))
+PAGES = (("lockstep", "man"), ("lockstepd", "man"), ("lockstepd", "man-conf"),
+         ("lockstep-http", "man"))
 SILENCE_S = 60 # of a shell: it hangs
 
 

@@ -53,6 +53,7 @@ const struct sample samples[CONFIG_KEYS_COUNT] = {
     {"clock-step-max", "50ms", "2s"},
     {"digest-every", "10", "0"},
     {"check-invariants", "always", "on"},
+    {"http-listen", "localhost:7680", "7480"},
     {"log-level", "debug", "loud"},
     {"log-format", "json", "xml"},
 };
