@@ -79,10 +79,9 @@ static char *from_utf16(char *text, size_t *size)
     return converted;
 }
 
-bool ini_read(struct ini *ini, const char *path, char why[INI_WHY_BYTES_MAX])
+/* @param text  owned, with room for a terminator; NULL if `why` is set. */
+static bool begin(struct ini *ini, char *text, size_t size, char why[INI_WHY_BYTES_MAX])
 {
-    size_t size = 0;
-    char *text = file_text(path, &size, why);
     if (text != NULL && size >= 2 && (memcmp(text, "\xFF\xFE", 2) == 0 || memcmp(text, "\xFE\xFF", 2) == 0)) {
         text = from_utf16(text, &size);
         (void)snprintf(why, INI_WHY_BYTES_MAX, "the file begins like UTF-16 and is not valid; save it as UTF-8");
@@ -101,6 +100,24 @@ bool ini_read(struct ini *ini, const char *path, char why[INI_WHY_BYTES_MAX])
         ini->next += 3;
     }
     return true;
+}
+
+bool ini_read(struct ini *ini, const char *path, char why[INI_WHY_BYTES_MAX])
+{
+    size_t size = 0;
+    char *text = file_text(path, &size, why);
+    return begin(ini, text, size, why);
+}
+
+bool ini_copy(struct ini *ini, const void *data, size_t size, char why[INI_WHY_BYTES_MAX])
+{
+    char *text = malloc(size + 1);
+    if (text == NULL) {
+        (void)snprintf(why, INI_WHY_BYTES_MAX, "out of memory");
+    } else if (size > 0) {
+        memcpy(text, data, size);
+    }
+    return begin(ini, text, size, why);
 }
 
 void ini_done(struct ini *ini)

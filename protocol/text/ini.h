@@ -24,6 +24,8 @@ struct ini {
 
 /* Read a file. @return false with a sentence in `why`; else the caller ends it with ini_done(). */
 bool ini_read(struct ini *ini, const char *path, char why[INI_WHY_BYTES_MAX]);
+/* The same for a file's bytes in memory, which it copies. */
+bool ini_copy(struct ini *ini, const void *data, size_t size, char why[INI_WHY_BYTES_MAX]);
 void ini_done(struct ini *ini);
 
 /* The next line that has more than blanks and comments (or is binary), without blanks and comments around it. It may be
