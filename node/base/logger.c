@@ -182,11 +182,17 @@ static bool writable(int fd, int wait_ms)
     return TEMP_FAILURE_RETRY(poll(&pollfd, 1, wait_ms)) > 0 && (pollfd.revents & POLLOUT) != 0;
 }
 
+uint64_t logger_wall_ms(void)
+{
+    struct timespec wall;
+    (void)clock_gettime(CLOCK_REALTIME, &wall); /* can not fail with this clock */
+    return (uint64_t)wall.tv_sec * 1000 + (uint64_t)wall.tv_nsec / 1000000;
+}
+
 static void logger_write(struct logger *logger, enum logger_level level, const char *event,
                          const struct logger_field *fields, size_t count, int wait_ms)
 {
     char line[LOGGER_LINE_BYTES_MAX];
-    struct timespec wall;
     struct logger_field all[LOGGER_FIELDS_MAX + 1];
     LOCKSTEP_ASSERT(count <= LOGGER_FIELDS_MAX);
     if (!writable(logger->fd, wait_ms)) {
@@ -197,10 +203,7 @@ static void logger_write(struct logger *logger, enum logger_level level, const c
     if (logger->dropped > 0) {
         all[count++] = LOGGER_NUMBER("lines_dropped", logger->dropped);
     }
-    (void)clock_gettime(CLOCK_REALTIME, &wall); /* can not fail with this clock */
-    size_t size =
-        logger_format(logger->format, (uint64_t)wall.tv_sec * 1000 + (uint64_t)wall.tv_nsec / 1000000, level,
-                      event, all, count, line);
+    size_t size = logger_format(logger->format, logger_wall_ms(), level, event, all, count, line);
     logger->dropped = 0;
     if (TEMP_FAILURE_RETRY(write(logger->fd, line, size)) < 0) {
         logger->dropped++; /* nowhere to tell it but in the next line */

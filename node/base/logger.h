@@ -58,6 +58,9 @@ void logger_event(struct logger *logger, enum logger_level level, const char *ev
 /* The last line of a process: waits up to a second for room. Whatever the level. */
 void logger_last(struct logger *logger, const char *event, const struct logger_field *fields, size_t count);
 
+/* Milliseconds since 1970, UTC. */
+uint64_t logger_wall_ms(void);
+
 /* Format one line into `data`. @return its size without a terminator, newline included. Exposed for tests.
  * @param wall_ms  milliseconds since 1970, UTC. */
 size_t logger_format(enum logger_format format, uint64_t wall_ms, enum logger_level level, const char *event,
