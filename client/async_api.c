@@ -54,6 +54,7 @@ static void run_end(struct driver_event *event)
         }
         break;
     case OPERATION_CHANGE:
+    case OPERATION_COPY:
     case OPERATION_BACKUP:
         break; /* only blocking_api.c has it */
     }

@@ -386,6 +386,18 @@ int lockstep_cluster_change(struct lockstep_client *client, struct lockstep_memb
     return result;
 }
 
+int blocking_ask(struct lockstep_client *client, const struct proto_request *request, operation_copy_cb copy,
+                 void **ret_answer)
+{
+    struct waiter waiter;
+    int result;
+    RUN(waiter, client->driver, operation_ask(&waiter.operation, request, copy));
+    if (result == LOCKSTEP_OK && copy != NULL) {
+        *ret_answer = waiter.operation.answer;
+    }
+    return result;
+}
+
 /* ---- for backup.c ---- */
 
 int blocking_read_index(struct lockstep_client *client, uint64_t *ret_index)

@@ -123,7 +123,7 @@ static void on_failed(void *ctx, int error, const char *why)
     } else if (error == STREAM_ERROR_MODE) {
         link_end(link, LOCKSTEP_UNSUPPORTED, "it does not use TLS: set tls on the node, or connect without an identity");
     } else {
-        link_end(link, error == STREAM_ERROR_CERTIFICATE ? LOCKSTEP_REFUSED : LOCKSTEP_UNREACHABLE, why);
+        link_end(link, error == STREAM_ERROR_CERTIFICATE ? LOCKSTEP_DENIED : LOCKSTEP_UNREACHABLE, why);
     }
     (void)pthread_mutex_unlock(&driver->mutex);
     driver_turn(driver);

@@ -39,6 +39,9 @@ static void take_rows(struct operation *operation, const struct proto_reply *rep
     case OPERATION_BACKUP:
         operation->answer = backup_piece_copy(&reply->body.backup);
         break;
+    case OPERATION_COPY:
+        operation->answer = operation->copy(reply);
+        break;
     case OPERATION_CHANGE:
         operation->change = reply->body.change;
         return;
@@ -218,6 +221,12 @@ static int ask(struct operation *operation, enum operation_kind kind, const stru
     operation->kind = kind;
     (void)lsc_ask(core, now, request, operation, on_done);
     return leave(driver);
+}
+
+int operation_ask(struct operation *operation, const struct proto_request *request, operation_copy_cb copy)
+{
+    operation->copy = copy;
+    return ask(operation, copy == NULL ? OPERATION_PLAIN : OPERATION_COPY, request);
 }
 
 int operation_lock_status(struct operation *operation, const char *key, bool stale)

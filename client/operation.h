@@ -15,7 +15,11 @@ enum operation_kind {
     OPERATION_NUMBER, /* a fence, a count, a level or a log index */
     OPERATION_CHANGE,
     OPERATION_BACKUP,
+    OPERATION_COPY, /* `copy` makes the answer */
 };
+
+/* @return what the caller keeps of a reply, or NULL if there is no memory. */
+typedef void *(*operation_copy_cb)(const struct proto_reply *reply);
 
 struct operation {
     enum operation_kind kind;
@@ -30,6 +34,7 @@ struct operation {
         struct lockstep_holder holder;          /* ACQUIRE, on HELD */
         char key[PROTO_KEY_BYTES_MAX + 1];      /* LOCK_STATUS: what was asked for */
         struct proto_change_reply change; /* CHANGE, on OK */
+        operation_copy_cb copy;
     };
     void *answer;                  /* LOCK_STATUS, LOCK_LIST, SESSION_LIST, on OK: of views.h; BACKUP: struct backup_piece */
     uint64_t number;               /* NUMBER, on OK and STALE_FENCE */
@@ -56,5 +61,11 @@ int operation_upgrade(struct operation *operation, const uint64_t *without, size
 int operation_change(struct operation *operation, const struct lockstep_member_change *change);
 int operation_read_index(struct operation *operation);
 int operation_backup(struct operation *operation, uint64_t index, uint64_t offset);
+/* Any valid request without a session. `copy` may be NULL. */
+int operation_ask(struct operation *operation, const struct proto_request *request, operation_copy_cb copy);
+
+/* blocking_api.c: operation_ask(), and wait for it. */
+int blocking_ask(struct lockstep_client *client, const struct proto_request *request, operation_copy_cb copy,
+                 void **ret_answer);
 
 #endif

@@ -437,6 +437,9 @@ static int result_of(const struct survey *survey, const struct lockstep_cluster_
     if (status->answered_count > 0) {
         return LOCKSTEP_OK;
     }
+    if (survey->count > 0 && survey->entries[0].node.result == LOCKSTEP_DENIED) {
+        return LOCKSTEP_DENIED;
+    }
     return survey->wrong_cluster ? LOCKSTEP_WRONG_CLUSTER : LOCKSTEP_UNREACHABLE;
 }
 
@@ -452,7 +455,8 @@ static void survey_end(struct survey *survey)
         operation->answer = status;
     } else {
         const char *error = survey->count > 0 ? survey->entries[0].node.error : "";
-        (void)snprintf(operation->detail, sizeof(operation->detail), "no node answered; %.400s", error);
+        (void)snprintf(operation->detail, sizeof(operation->detail), "%s%.400s",
+                       result == LOCKSTEP_DENIED ? "" : "no node answered; ", error);
         free(status);
     }
     operation->result = result;

@@ -207,9 +207,22 @@ static void core_open(struct node *node)
     options.digest_every_entries = (unsigned)config->digest_every;
     options.check_invariants = (enum core_check)config->check_invariants;
     options.tls = config->tls != CONFIG_TLS_OFF;
+    options.administrators = config->administrators.text;
+    options.audit = (enum core_audit)config->audit;
     node->core = core_create(&options, &replica, &output);
     LOCKSTEP_ASSERT(node->core != NULL);
     disk_real_observe(node->disk, node_count_log_write, node);
+}
+
+static enum node_exit audit_open(struct node *node)
+{
+    const char *path = node->config->audit_file.text;
+    if (node->config->audit == CORE_AUDIT_OFF || (node->audit = audit_file_open(path, node->logger)) != NULL) {
+        return NODE_EXIT_OK;
+    }
+    (void)snprintf(node->message, sizeof(node->message), "audit-file: cannot open %.300s: %s",
+                   path[0] == '\0' ? "standard output" : path, strerror(errno));
+    return NODE_EXIT_SETTINGS;
 }
 
 static enum node_exit link_open(struct node *node)
@@ -380,6 +393,7 @@ static void tell_end(struct node *node)
 static void on_ending_slowly(uv_timer_t *timer)
 {
     struct node *node = timer->data;
+    audit_file_close(node->audit);
     tell_end(node);
     _exit((int)node->code); /* not exit(): libuv would wait there, too */
 }
@@ -416,7 +430,7 @@ enum node_exit node_run(const struct config *config, struct logger *logger)
     if ((code = certificates_open(&node.uv, config, logger, &node.certificates, node.message)) != NODE_EXIT_OK) {
         goto close_loop;
     }
-    if ((code = disk_open(&node)) != NODE_EXIT_OK) {
+    if ((code = audit_open(&node)) != NODE_EXIT_OK || (code = disk_open(&node)) != NODE_EXIT_OK) {
         goto close_loop;
     }
     if ((code = directory_check(&node)) != NODE_EXIT_OK) {
@@ -457,6 +471,7 @@ close_loop:
     handles_close(&node);
     connections_free(node.connections);
     core_free(node.core);
+    audit_file_close(node.audit);
     error = uv_loop_close(&node.uv);
     LOCKSTEP_ASSERT(error == 0);
     tell_end(&node);

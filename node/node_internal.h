@@ -4,6 +4,7 @@
 
 #include <uv.h>
 
+#include "node/base/audit_file.h"
 #include "node/certificates.h"
 #include "node/sockets/connection.h"
 #include "node/core/core.h"
@@ -32,6 +33,7 @@ struct node {
     struct loop *loop;
     uv_signal_t signals[NODE_SIGNALS_COUNT];
     struct certificates *certificates; /* NULL: tls = off */
+    struct audit_file *audit;          /* NULL: audit = off */
     struct disk *disk;
     struct listener *listener; /* NULL once closed */
     struct connections *connections;

@@ -218,6 +218,12 @@ static void on_core_fatal(void *ctx, const char *message)
     node_die(ctx, NODE_EXIT_STATE, message);
 }
 
+static void to_audit(void *ctx, const char *event, const struct logger_field *fields, size_t count)
+{
+    struct node *node = ctx;
+    audit_file_event(node->audit, event, fields, count);
+}
+
 struct core_output node_core_output(struct node *node)
 {
     return (struct core_output){.ctx = node,
@@ -226,6 +232,7 @@ struct core_output node_core_output(struct node *node)
                                 .read_on = to_read_on,
                                 .close = to_close,
                                 .log = to_log,
+                                .audit = to_audit,
                                 .now_us = node_now_us,
                                 .measure = node_measure,
                                 .fatal = on_core_fatal};
@@ -243,6 +250,12 @@ static void on_opened(void *ctx, uint64_t connection, const char *name)
 {
     struct node *node = ctx;
     core_connection_opened(node->core, loop_now(node->loop), connection, name);
+}
+
+static size_t large_request_bytes(void *ctx, uint64_t connection)
+{
+    struct node *node = ctx;
+    return core_request_bytes_max(node->core, connection);
 }
 
 static void on_secured(void *ctx, uint64_t connection, const char *names)
@@ -282,6 +295,7 @@ struct connections_handler node_connections_handler(struct node *node)
                                         .now = now_of,
                                         .opened = on_opened,
                                         .secured = on_secured,
+                                        .large_request_bytes = large_request_bytes,
                                         .closed = on_closed,
                                         .receive = on_receive,
                                         .bad_frame = on_bad_frame,

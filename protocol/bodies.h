@@ -41,6 +41,8 @@ void request_trailer_take(struct field_reader *reader, const struct proto_operat
     X(CHANGE, change)             \
     X(METRICS, metrics)           \
     X(BACKUP, backup)             \
+    X(ACCESS, access)             \
+    X(IDENTITY_LIST, identity_list) \
     X(HOLDER, holder)             \
     X(REFUSAL, refusal)
 

@@ -24,7 +24,10 @@ struct proto_rows {
     struct proto_holder holders[PROTO_STATUS_HOLDERS_MAX];
     struct proto_waiter waiters[PROTO_STATUS_HOLDERS_MAX];
     struct proto_lock_row locks[PROTO_LIST_MAX];
-    struct proto_session_row sessions[PROTO_LIST_MAX];
+    union { /* a reply has one of them */
+        struct proto_session_row sessions[PROTO_LIST_MAX];
+        struct proto_identity_row identities[PROTO_LIST_MAX];
+    };
     struct proto_member members[PROTO_MEMBERS_MAX];
 };
 

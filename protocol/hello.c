@@ -2,6 +2,7 @@
  *
  *   client  ["LOCKSTEP", version_min, version_max, ...]
  *           The fields of later versions are optional, up to version_max. A client omits them while they are 0.
+ *           The password follows those of version 2, and may be omitted by itself.
  *   node    ["LOCKSTEP", status, version, ...]
  *           Has the fields of `version`; those of version 1 if that is 0. */
 #include <inttypes.h>
@@ -67,10 +68,14 @@ static struct proto_bytes magic(void)
 
 void proto_encode_hello_request(struct proto_buffer *buffer, const struct proto_hello_request *hello)
 {
-    uint64_t version = hello->formation_id == 0 ? PROTO_VERSION_MIN : hello->version_max;
-    pack_array(buffer, 1 + count_hello_request(version));
+    uint64_t version = hello->formation_id == 0 && hello->password.size == 0 ? PROTO_VERSION_MIN : hello->version_max;
+    bool has_password = version >= 2 && hello->password.size > 0;
+    pack_array(buffer, 1 + count_hello_request(version) + has_password);
     pack_text(buffer, magic());
     pack_hello_request(buffer, version, hello);
+    if (has_password) {
+        pack_text(buffer, hello->password);
+    }
 }
 
 void proto_encode_hello_reply(struct proto_buffer *buffer, const struct proto_hello_reply *hello)
@@ -114,12 +119,19 @@ bool proto_decode_hello_request(struct proto_bytes body, struct proto_hello_requ
     }
     reader.version = version_by_count(reader.left);
     take_hello_request(&reader, ret_hello);
+    if (field_next(&reader, reader.version >= 2 && reader.left > 0, "password")) {
+        ret_hello->password = cursor_text(&reader.cursor);
+    }
     if (!message_close(&reader, "hello", ret_error)) {
         return false;
     }
     if (ret_hello->version_min > ret_hello->version_max) {
         return error_set(ret_error, PROTO_STATUS_INVALID,
                          "hello's least version is greater than its greatest");
+    }
+    if (ret_hello->password.size > PROTO_PASSWORD_BYTES_MAX) {
+        return error_set(ret_error, PROTO_STATUS_INVALID, "hello's password has more than %d bytes",
+                         PROTO_PASSWORD_BYTES_MAX);
     }
     if (!proto_text_valid(ret_hello->agent, 0, PROTO_OWNER_BYTES_MAX)) {
         return error_set(ret_error, PROTO_STATUS_INVALID, "hello's agent is not 0..%d bytes of text",

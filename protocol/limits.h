@@ -38,6 +38,14 @@ enum {
     PROTO_BACKUP_BYTES_MAX = 128 * 1024,      /* of a snapshot file in one reply: half of the smallest connection-queue-max */
     PROTO_METRICS_BYTES_MAX = 96 * 1024,      /* of the text of all metrics */
 
+    PROTO_RULES_BYTES_MAX = 64 * 1024,        /* the file of access rules */
+    PROTO_RULES_REQUEST_BYTES_MAX = PROTO_RULES_BYTES_MAX + 256, /* access.apply, the only larger request */
+    PROTO_RULES_IDENTITIES_MAX = 1024,        /* in that file */
+    PROTO_IDENTITY_BYTES_MAX = 255,           /* "uri:…", "dns:…" or "password:…" */
+    PROTO_PASSWORD_BYTES_MAX = 128,
+    PROTO_PASSWORD_DIGEST_BYTES = 32,         /* SHA-256 */
+
+    FSM_PASSWORDS_MAX = 8,              /* of one identity, with those that were replaced */
     FSM_WINDOW_REPLIES_MAX = 1024,      /* remembered or outstanding requests of one session */
     FSM_ACK_RANGES_MAX = 1024,          /* ranges of acknowledged ids that a session keeps */
     FSM_SESSIONS_MAX = 1 << 20,

@@ -26,6 +26,9 @@ struct proto_bytes {
     uint32_t size;
 };
 
+/* A view of a terminated string. */
+struct proto_bytes proto_text(const char *text);
+
 enum proto_mode { PROTO_MODE_EXCLUSIVE = 0, PROTO_MODE_SHARED = 1, PROTO_MODE_PERMITS = 2 };
 
 /* Why a grant or a session ended without its holder's wish. Wire numbers, never reused. */
@@ -134,6 +137,25 @@ struct proto_cluster_backup { /* version 2 */
     uint64_t offset; /* how much of the file the client has */
 };
 
+/* In both, `version` is what access.get answered before. It keeps a late copy from undoing a later change. */
+struct proto_access_apply { /* version 2 */
+    uint64_t version;
+    bool observe;
+    struct proto_bytes rules; /* the file, 0..PROTO_RULES_BYTES_MAX */
+    struct proto_bytes table; /* only in the log: the leader makes it of the file (raft_fsm/access_state.h) */
+};
+struct proto_access_password { /* version 2 */
+    uint64_t version;
+    struct proto_bytes identity; /* "password:NAME" */
+    uint64_t password_id;        /* public, 32 bits */
+    struct proto_bytes digest;   /* PROTO_PASSWORD_DIGEST_BYTES */
+    uint64_t keep_old_ms;
+};
+struct proto_identity_list { /* version 2 */
+    struct proto_bytes after; /* identities greater than this; empty: from the start */
+    uint32_t max;             /* 1..PROTO_LIST_MAX */
+};
+
 union proto_request_body {
     struct proto_session_open session_open;
     struct proto_session_renew session_renew;
@@ -154,7 +176,10 @@ union proto_request_body {
     struct proto_cluster_upgrade cluster_upgrade;
     struct proto_cluster_change cluster_change;
     struct proto_cluster_backup cluster_backup;
-    /* session.close, cluster.status, node.metrics, ping and epoch.raise have no fields */
+    struct proto_access_apply access_apply;
+    struct proto_access_password access_password;
+    struct proto_identity_list identity_list;
+    /* the other operations have no fields */
 };
 
 /* Request ids, both included. */
@@ -338,6 +363,27 @@ struct proto_backup_reply { /* cluster.backup, version 2 */
     struct proto_bytes data; /* 0..PROTO_BACKUP_BYTES_MAX; none: repeat the request after `pause_ms` */
     uint64_t pause_ms;
 };
+struct proto_access_reply { /* access.get, version 2 */
+    uint64_t version; /* counts the changes of rules and passwords */
+    bool enforced;    /* the answering node has TLS */
+    bool has_rules;
+    struct proto_bytes rules;
+    bool has_observed;
+    struct proto_bytes observed;
+};
+struct proto_identity_row {
+    struct proto_bytes identity;
+    uint64_t sessions_count;
+    uint64_t grants_count;
+    uint64_t waits_count;
+    uint64_t password_id;      /* of the newest valid password; 0: none */
+    uint64_t old_remaining_ms; /* for how long an older one is still valid */
+};
+struct proto_identity_list_reply { /* identity.list, version 2: those in the rules, and those with sessions */
+    const struct proto_identity_row *rows; /* in byte order */
+    uint32_t count;
+    bool more;
+};
 /* What goes with every status but OK, HELD (struct proto_holder) and STALE_FENCE (struct proto_fence_reply). */
 struct proto_refusal {
     struct proto_bytes detail; /* one sentence: what was wrong, what is allowed; may be empty */
@@ -361,6 +407,8 @@ union proto_reply_body {
     struct proto_change_reply change;
     struct proto_metrics_reply metrics;
     struct proto_backup_reply backup;
+    struct proto_access_reply access;
+    struct proto_identity_list_reply identity_list;
     struct proto_holder holder;   /* HELD */
     struct proto_refusal refusal; /* every other status but OK */
     /* session.close, lock.cancel, lock.set_value, cluster.transfer, ping, epoch.raise: OK has no fields */
@@ -397,12 +445,13 @@ struct proto_event {
 #define PROTO_MAGIC "LOCKSTEP"
 enum { PROTO_VERSION_MIN = 1, PROTO_VERSION_MAX = 2 };
 
-struct proto_hello_request { /* ["LOCKSTEP", version_min, version_max, cluster_id, agent, formation_id] */
+struct proto_hello_request { /* ["LOCKSTEP", version_min, version_max, cluster_id, agent, formation_id, password] */
     uint64_t version_min;
     uint64_t version_max;
     uint64_t cluster_id; /* 0: any; else the node refuses if it is not its own */
     struct proto_bytes agent; /* for logs, 0..PROTO_OWNER_BYTES_MAX */
     uint64_t formation_id; /* version 2. 0: any; else the node answers WRONG_CLUSTER if it knows another */
+    struct proto_bytes password; /* version 2. Empty: none; at most PROTO_PASSWORD_BYTES_MAX */
 };
 /* ["LOCKSTEP", status, version, cluster_id, node_id, leader_id, leader_address, heartbeat_ms, detail, formation_id,
  *  replaced_formation_id, members] */

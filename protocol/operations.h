@@ -3,7 +3,7 @@
  *
  * sent_by    ANYONE    needs no session
  *            SESSION   carries [session id, secret, acknowledged floor]; executed at most once per request id
- *            ADMIN     no session; later restricted by access rules
+ *            ADMIN     no session; with TLS, only for administrators, or by the rule `break`
  *            INTERNAL  never accepted from a connection: the node itself proposes it
  * served_by  LOG       goes through the log; the leader answers after it was committed and applied
  *            QUERY     read of the state machine: linearizable at the leader, or `stale` at any node
@@ -38,6 +38,10 @@
     X(44,   CLUSTER_CHANGE, "cluster.change",    cluster_change,  ADMIN,   LOCAL,     2)    \
     X(45,   CLUSTER_BACKUP, "cluster.backup",      cluster_backup,  ADMIN,   LOCAL,     2)    \
     X(46,   NODE_METRICS,   "node.metrics",        node_metrics,   ANYONE,   LOCAL,     2)    \
+    X(50,   ACCESS_APPLY,   "access.apply",        access_apply,   ADMIN,    LOG,       2)    \
+    X(51,   ACCESS_PASSWORD, "access.password",    access_password, ADMIN,   LOG,       2)    \
+    X(52,   ACCESS_GET,     "access.get",          access_get,     ADMIN,    QUERY,     2)    \
+    X(53,   IDENTITY_LIST,  "identity.list",       identity_list,  ADMIN,    QUERY,     2)    \
     X(60,   EPOCH_RAISE,    "epoch.raise",         epoch_raise,    INTERNAL, LOG,       1)
 
 enum proto_kind {

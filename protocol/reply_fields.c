@@ -150,6 +150,32 @@ ROWS(session_row, struct proto_session_list_reply, rows, count, sessions, PROTO_
     X(session_rows, rows, 1)
 FIELDS(session_list, struct proto_session_list_reply, SESSION_LIST)
 
+/* ---- access.get, identity.list ---- */
+
+#define ACCESS(X)         \
+    X(uint, version, 2)   \
+    X(flag, enforced, 2)  \
+    X(optional, rules, 2) \
+    X(optional, observed, 2)
+FIELDS(access, struct proto_access_reply, ACCESS)
+
+#define IDENTITY_ROW(X)        \
+    X(text, identity, 2)       \
+    X(uint, sessions_count, 2) \
+    X(uint, grants_count, 2)   \
+    X(uint, waits_count, 2)    \
+    X(uint, password_id, 2)    \
+    X(uint, old_remaining_ms, 2)
+FIELDS(identity_row, struct proto_identity_row, IDENTITY_ROW)
+ROWS(identity_row, struct proto_identity_list_reply, rows, count, identities, PROTO_LIST_MAX)
+#define PACK_identity_rows(member) pack_rows_identity_row(p, version, m)
+#define TAKE_identity_rows(member) take_rows_identity_row(r, m)
+
+#define IDENTITY_LIST(X) \
+    X(flag, more, 2)     \
+    X(identity_rows, rows, 2)
+FIELDS(identity_list, struct proto_identity_list_reply, IDENTITY_LIST)
+
 /* ---- cluster.status ---- */
 
 #define MEMBER(X)                 \
@@ -287,6 +313,10 @@ enum reply_shape reply_shape_of(enum proto_kind kind, enum proto_status status)
         return REPLY_SESSION_LIST;
     case PROTO_REQUEST_GET:
         return REPLY_REQUEST;
+    case PROTO_ACCESS_GET:
+        return REPLY_ACCESS;
+    case PROTO_IDENTITY_LIST:
+        return REPLY_IDENTITY_LIST;
     case PROTO_CLUSTER_STATUS:
         return REPLY_CLUSTER;
     case PROTO_CLUSTER_UPGRADE:

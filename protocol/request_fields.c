@@ -167,6 +167,25 @@ FIELDS(cluster_change, struct proto_cluster_change, CLUSTER_CHANGE)
     X(uint, offset, 2)
 FIELDS(cluster_backup, struct proto_cluster_backup, CLUSTER_BACKUP)
 
+#define ACCESS_APPLY(X) \
+    X(uint, version, 2) \
+    X(flag, observe, 2) \
+    X(binary, rules, 2)
+FIELDS(access_apply, struct proto_access_apply, ACCESS_APPLY)
+
+#define ACCESS_PASSWORD(X)  \
+    X(uint, version, 2)     \
+    X(text, identity, 2)    \
+    X(uint, password_id, 2) \
+    X(binary, digest, 2)    \
+    X(uint, keep_old_ms, 2)
+FIELDS(access_password, struct proto_access_password, ACCESS_PASSWORD)
+
+#define IDENTITY_LIST(X) \
+    X(text, after, 2)    \
+    X(uint32, max, 2)
+FIELDS(identity_list, struct proto_identity_list, IDENTITY_LIST)
+
 /* ---- the operations that have a body ---- */
 
 #define BODIES(X)                         \
@@ -185,6 +204,9 @@ FIELDS(cluster_backup, struct proto_cluster_backup, CLUSTER_BACKUP)
     X(REQUEST_GET, request_get)           \
     X(FORCE_RELEASE, force_release)       \
     X(SESSION_KILL, session_kill)         \
+    X(ACCESS_APPLY, access_apply)         \
+    X(ACCESS_PASSWORD, access_password)   \
+    X(IDENTITY_LIST, identity_list)       \
     X(CLUSTER_TRANSFER, cluster_transfer) \
     X(CLUSTER_UPGRADE, cluster_upgrade)   \
     X(CLUSTER_CHANGE, cluster_change)     \

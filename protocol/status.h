@@ -42,7 +42,8 @@
     X(QUEUED,          22,  1,    UNKNOWN,  RETURNS,            "the request waits in its lock's queue")               \
     X(REFUSED,         23,  1,    NOT_DONE, RETURNS,            "rejected; the detail has the reason")                 \
     X(TOO_MANY_HOLDS,  24,  1,    NOT_DONE, RETURNS,            "the grant was entered too often")                     \
-    X(STATE_FULL,      25,  2,    REJECTED, RETURNS,            "the cluster's state has reached its maximum size")
+    X(STATE_FULL,      25,  2,    REJECTED, RETURNS,            "the cluster's state has reached its maximum size")    \
+    X(DENIED,          26,  2,    REJECTED, RETURNS,            "the client's identity may not do this")
 
 enum proto_status {
 #define X(name, code, since, outcome, client, text) PROTO_STATUS_##name = code,

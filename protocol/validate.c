@@ -38,6 +38,11 @@ static bool key_bytes_valid(struct proto_bytes key)
     return true;
 }
 
+struct proto_bytes proto_text(const char *text)
+{
+    return (struct proto_bytes){(const uint8_t *)text, (uint32_t)strlen(text)};
+}
+
 bool proto_key_valid(struct proto_bytes key)
 {
     return key.size >= PROTO_KEY_BYTES_MIN && key.size <= PROTO_KEY_BYTES_MAX && key_bytes_valid(key);
@@ -229,6 +234,15 @@ static bool check_open(const struct proto_session_open *open, struct proto_error
            check_range("lock_delay_ms", open->lock_delay_ms, 0, PROTO_LOCK_DELAY_MS_MAX, error);
 }
 
+static bool check_password(const struct proto_access_password *password, struct proto_error *error)
+{
+    return check_text("identity", password->identity, 1, PROTO_IDENTITY_BYTES_MAX, error) &&
+           check_range("password_id", password->password_id, 1, UINT32_MAX, error) &&
+           check_range("the size of digest", password->digest.size, PROTO_PASSWORD_DIGEST_BYTES,
+                       PROTO_PASSWORD_DIGEST_BYTES, error) &&
+           check_range("keep_old_ms", password->keep_old_ms, 0, PROTO_WAIT_MS_MAX, error);
+}
+
 static bool check_body(enum proto_kind kind, const union proto_request_body *body, struct proto_error *error)
 {
     switch ((int)kind) {
@@ -259,6 +273,13 @@ static bool check_body(enum proto_kind kind, const union proto_request_body *bod
                check_text("reason", body->force_release.reason, 1, PROTO_REASON_BYTES_MAX, error);
     case PROTO_SESSION_KILL:
         return check_text("reason", body->session_kill.reason, 1, PROTO_REASON_BYTES_MAX, error);
+    case PROTO_ACCESS_APPLY:
+        return check_range("the size of rules", body->access_apply.rules.size, 0, PROTO_RULES_BYTES_MAX, error);
+    case PROTO_ACCESS_PASSWORD:
+        return check_password(&body->access_password, error);
+    case PROTO_IDENTITY_LIST:
+        return check_text("after", body->identity_list.after, 0, PROTO_IDENTITY_BYTES_MAX, error) &&
+               check_range("max", body->identity_list.max, 1, PROTO_LIST_MAX, error);
     case PROTO_CLUSTER_UPGRADE:
         return check_range("skip", body->cluster_upgrade.skip_count, 0, PROTO_MEMBERS_MAX, error);
     case PROTO_CLUSTER_CHANGE:

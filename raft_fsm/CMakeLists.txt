@@ -1,6 +1,8 @@
 # The lock state machine: pure, so neither libuv nor libraft, no clock and no randomness can be reached from here.
 lockstep_library(lockstep_fsm PURE
     SOURCES
+        access_change.c
+        access_image.c
         admin.c
         answer.c
         apply.c
@@ -15,6 +17,7 @@ lockstep_library(lockstep_fsm PURE
         fsm.c
         hand_on.c
         history.c
+        identity.c
         image.c
         invariants.c
         levels.c
@@ -23,6 +26,7 @@ lockstep_library(lockstep_fsm PURE
         observer.c
         pool.c
         query.c
+        quota.c
         restore.c
         restore_link.c
         restore_object.c

@@ -195,6 +195,7 @@ enum fsm_result fsm_apply(struct fsm *fsm, const void *entry, size_t size, struc
         fsm->time_ms = reader.time.ms;
     }
     fsm_token_raise(fsm, reader.token_floor);
+    fsm_passwords_expire(fsm);
     fsm_expiry_run(fsm);
     fsm_ending_run(fsm);
     fsm_pending_run(fsm);

@@ -7,6 +7,7 @@
 
 #include "protocol/assert.h"
 #include "protocol/pack.h"
+#include "raft_fsm/identity.h"
 #include "raft_fsm/levels.h"
 
 enum field_type {
@@ -17,7 +18,7 @@ enum field_type {
     FIELD_FLAG,     /* bool */
     FIELD_KEY,      /* proto_key_valid() */
     FIELD_TEXT,     /* min..max bytes of proto_text_valid() */
-    FIELD_BYTES,    /* up to max bytes */
+    FIELD_BYTES,    /* min..max bytes */
     FIELD_OPTIONAL, /* the same, or none: `flag` says which */
 };
 
@@ -79,6 +80,19 @@ static const struct field session_kill[] = {
     {FIELD_NUMBER,   1, AT(session_kill, session_id),     ANY},
     {FIELD_TEXT,     1, AT(session_kill, reason),         1, PROTO_REASON_BYTES_MAX, 0},
 };
+static const struct field access_apply[] = {
+    {FIELD_NUMBER,   2, AT(access_apply, version),        ANY},
+    {FIELD_FLAG,     2, AT(access_apply, observe),        ANY},
+    {FIELD_BYTES,    2, AT(access_apply, rules),          0, PROTO_RULES_BYTES_MAX, 0},
+    {FIELD_BYTES,    2, AT(access_apply, table),          0, FSM_ACCESS_TABLE_BYTES_MAX, 0},
+};
+static const struct field access_password[] = {
+    {FIELD_NUMBER,   2, AT(access_password, version),     ANY},
+    {FIELD_TEXT,     2, AT(access_password, identity),    1, PROTO_IDENTITY_BYTES_MAX, 0},
+    {FIELD_NUMBER,   2, AT(access_password, password_id), 1, UINT32_MAX, 0},
+    {FIELD_BYTES,    2, AT(access_password, digest),      PROTO_PASSWORD_DIGEST_BYTES, PROTO_PASSWORD_DIGEST_BYTES, 0},
+    {FIELD_NUMBER,   2, AT(access_password, keep_old_ms), 0, PROTO_WAIT_MS_MAX, 0},
+};
 
 #undef AT
 #define AT(member, name) offsetof(struct fsm_upgrade, name)
@@ -111,6 +125,8 @@ static const struct layout layouts[] = {
     [PROTO_SESSION_KILL] = LAYOUT(1, session_kill),
     [PROTO_EPOCH_RAISE] = {1, 0, NULL},
     [PROTO_CLUSTER_UPGRADE] = LAYOUT(2, cluster_upgrade),
+    [PROTO_ACCESS_APPLY] = LAYOUT(2, access_apply),
+    [PROTO_ACCESS_PASSWORD] = LAYOUT(2, access_password),
 };
 
 static struct layout layout_of(uint64_t kind)
@@ -244,7 +260,7 @@ static bool read_bytes(struct cursor *in, const struct field *field, uint8_t *bo
     }
     struct proto_bytes bytes = cursor_binary_max(in, (uint32_t)field->max);
     memcpy(body + field->offset, &bytes, sizeof bytes);
-    return true;
+    return bytes.size >= field->min;
 }
 
 static bool read_field(struct cursor *in, const struct field *field, uint8_t *body)
@@ -274,6 +290,9 @@ static bool read_field(struct cursor *in, const struct field *field, uint8_t *bo
 static bool fields_agree(const struct fsm_command *command)
 {
     const struct proto_lock_acquire *acquire = &command->body.lock_acquire;
+    if (command->kind == PROTO_ACCESS_APPLY) {
+        return fsm_access_table_valid(command->body.access_apply.table);
+    }
     if (command->kind != PROTO_LOCK_ACQUIRE) {
         return true;
     }

@@ -84,7 +84,8 @@ static void write_command(const struct fsm_entry_writer *writer, const struct fs
     struct proto_buffer *buffer = writer->buffer;
     bool open = command->kind == PROTO_SESSION_OPEN;
     bool has_ranges = writer->version >= 2 && command->ack_ranges.count > 0;
-    pack_array(buffer, open || has_ranges ? 7 : 6);
+    bool has_identity = writer->version >= 2 && open && command->identity.size > 0;
+    pack_array(buffer, (open || has_ranges ? 7U : 6U) + has_identity);
     pack_uint(buffer, (uint64_t)command->kind);
     pack_uint(buffer, command->request_id);
     pack_uint(buffer, command->session_id);
@@ -93,6 +94,9 @@ static void write_command(const struct fsm_entry_writer *writer, const struct fs
     command_fields_write(buffer, command, writer->version);
     if (open) {
         pack_binary(buffer, (struct proto_bytes){command->digest, sizeof command->digest});
+    }
+    if (has_identity) {
+        pack_text(buffer, command->identity);
     }
     if (has_ranges) {
         write_ack_ranges(buffer, &command->ack_ranges);
@@ -218,7 +222,8 @@ bool fsm_entry_next(struct fsm_entry_reader *reader, struct fsm_command *ret_com
     ret_command->ack_floor = cursor_uint(&in);
     bool open = kind == PROTO_SESSION_OPEN;
     bool has_ranges = elements == 7 && reader->version >= 2 && in_session(kind);
-    if (in.expected != NULL || elements != (open || has_ranges ? 7 : 6)) {
+    bool has_identity = elements == 8 && reader->version >= 2 && open;
+    if (in.expected != NULL || elements != (open || has_ranges ? 7U : 6U) + has_identity) {
         return refuse(ret_error, PROTO_STATUS_MALFORMED, "entry: a command's head cannot be read");
     }
     if (!command_fields_read(&in, ret_command, reader->version)) {
@@ -226,6 +231,12 @@ bool fsm_entry_next(struct fsm_entry_reader *reader, struct fsm_command *ret_com
     }
     if (open && !read_digest(&in, ret_command)) {
         return refuse(ret_error, PROTO_STATUS_MALFORMED, "entry: session.open without a digest of 16 bytes");
+    }
+    if (has_identity) {
+        ret_command->identity = cursor_text(&in);
+        if (!proto_text_valid(ret_command->identity, 1, PROTO_IDENTITY_BYTES_MAX)) {
+            return refuse(ret_error, PROTO_STATUS_MALFORMED, "entry: session.open with a malformed identity");
+        }
     }
     if (has_ranges && !read_ack_ranges(&in, ret_command)) {
         return refuse(ret_error, PROTO_STATUS_MALFORMED, "entry: a command's acknowledged ranges are malformed");

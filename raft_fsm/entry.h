@@ -4,7 +4,7 @@
  *                  [2, time_ms, token floor, count, command × count]    from level 2 on
  *   command:       msgpack array [kind, request_id, session_id, proof, ack_floor, body], in session.open
  *                  [kind, 0, 0, 0, 0, body, digest]: 16 bytes (bin), the digest of the secret, never the secret
- *                  itself: the log holds no secrets
+ *                  itself: the log holds no secrets. From version 2 on, its identity follows, if it has one
  *                  [kind, request_id, session_id, proof, ack_floor, body, ack_ranges] from version 2 on, if it has
  *                  ranges: an array with the first and the last id of each
  *   body:          command_fields.c has each command's fields
@@ -38,6 +38,7 @@ struct fsm_command {
     uint64_t ack_floor;  /* SESSION operations; others 0 */
     uint64_t proof;      /* SESSION operations: fsm_entry_proof() of the digest of the secret */
     uint8_t digest[PROTO_DIGEST_BYTES]; /* session.open only: first 16 bytes of SHA-256(secret) */
+    struct proto_bytes identity;        /* session.open only, version 2; may be empty */
     union {
         union proto_request_body body;
         struct fsm_upgrade upgrade; /* cluster.upgrade */

@@ -60,6 +60,7 @@ struct fsm *fsm_create(void)
     fsm_pool_init(&fsm->waiters_pool, sizeof(struct waiter));
     fsm_pool_init(&fsm->sessions_pool, sizeof(struct session));
     fsm_crowd_init(&fsm->crowd);
+    fsm_access_init(fsm);
     proto_buffer_init(&fsm->image, SIZE_MAX);
     return fsm;
 }
@@ -117,6 +118,7 @@ void fsm_free(struct fsm *fsm)
     fsm_pool_done(&fsm->sessions_pool);
     fsm_pool_done(&fsm->crowd.seats);
     fsm_timers_done(fsm);
+    fsm_access_done(fsm);
     fsm_release(fsm, fsm->dirty, fsm->dirty_capacity * sizeof(struct object *));
     fsm_release(fsm, fsm->commands, fsm->commands_capacity * sizeof *fsm->commands);
     fsm_arena_done(fsm);
@@ -151,6 +153,7 @@ struct cluster_time fsm_next_due(struct fsm *fsm)
         return (struct cluster_time){.ms = fsm->time_ms};
     }
     uint64_t next_ms = fsm_timer_next(fsm);
+    next_ms = fsm->access.due_ms < next_ms ? fsm->access.due_ms : next_ms;
     if (fsm_is_quiet(fsm) && fsm->quiet_until_ms < next_ms) {
         next_ms = fsm->quiet_until_ms; /* a deadline like others: the log records the time while it is ahead */
     }

@@ -108,6 +108,14 @@ static void disown_answer(struct fsm *fsm, struct answer *answer)
     }
 }
 
+static void count_waits(struct session *session, int change)
+{
+    session->waits_count += (uint32_t)change;
+    if (session->identity != NULL) {
+        session->identity->waits_count += (uint64_t)change;
+    }
+}
+
 void fsm_history_remember(struct fsm *fsm, struct session *session, const struct record *record)
 {
     struct window *window = &session->window;
@@ -120,7 +128,7 @@ void fsm_history_remember(struct fsm *fsm, struct session *session, const struct
     window->list[at] = *record;
     own_answer(fsm, &window->list[at].answer);
     window->count++;
-    session->waits_count += record->answer.status == PROTO_STATUS_QUEUED;
+    count_waits(session, record->answer.status == PROTO_STATUS_QUEUED ? 1 : 0);
 }
 
 /* Forget the finished records with these ids. */
@@ -252,7 +260,7 @@ void fsm_history_forget(struct fsm *fsm, struct session *session, uint64_t reque
 {
     struct record *record = fsm_history_find(session, request_id);
     LOCKSTEP_ASSERT(record != NULL);
-    session->waits_count -= record->answer.status == PROTO_STATUS_QUEUED;
+    count_waits(session, record->answer.status == PROTO_STATUS_QUEUED ? -1 : 0);
     disown_answer(fsm, &record->answer);
     struct window *window = &session->window;
     uint32_t at = (uint32_t)(record - window->list);
@@ -271,7 +279,7 @@ void fsm_history_finish(struct fsm *fsm, struct session *session, uint64_t reque
         fsm_history_forget(fsm, session, request_id);
         return;
     }
-    session->waits_count--;
+    count_waits(session, -1);
     record->answer = *answer;
     record->time_ms = fsm->time_ms;
     own_answer(fsm, &record->answer);

@@ -7,9 +7,11 @@
  *            [0, 2, time, level, formation id, keeps fences, next token, next session id, next work number]
  *              and if the formation replaces another one: replaced formation id, quiet until, [former member …]
  *              former member: [formation id, node id, peer address]
+ *              and last, once access rules were stored: access (access_image.c)
  *   session  [1, id, owner, ttl, deadline, lock-delay, digest, ack floor, last request id, ended, [record …], ack ranges]
  *            ended: nil, or [reason, time, work number]
  *            ack ranges, from level 2 on if there are any: [first id, last id, first id, last id, …]
+ *            and if it has an identity: its name; the ack ranges are then nil if there are none
  *            record, in order of id: [request id, time, kind, status, detail, …, request digest]; the digest from level
  *            2 on, what stands before it depends on the answer
  *              acquire, extend OK: token, fence, deadline, holds     renew OK: ttl, deadline
@@ -53,7 +55,7 @@ void fsm_image_globals(const struct fsm *fsm, struct proto_buffer *out)
 {
     bool released = fsm->level < 2;
     bool succeeds = fsm->replaced_formation_id != 0 || fsm->quiet_until_ms != 0 || fsm->former_count > 0;
-    pack_array(out, released ? 7 : succeeds ? 12 : 9);
+    pack_array(out, (released ? 7U : succeeds ? 12U : 9U) + (fsm->access.version != 0));
     pack_uint(out, 0);
     pack_uint(out, released ? 1 : 2);
     pack_uint(out, fsm->time_ms);
@@ -70,6 +72,9 @@ void fsm_image_globals(const struct fsm *fsm, struct proto_buffer *out)
     pack_uint(out, fsm->next_work_number);
     if (succeeds) {
         pack_succession(fsm, out);
+    }
+    if (fsm->access.version != 0) {
+        fsm_access_image(fsm, out);
     }
     LOCKSTEP_ASSERT(!out->failed);
 }
@@ -157,7 +162,7 @@ static void pack_ranges(struct proto_buffer *out, const struct id_ranges *ranges
 static void image_session(const struct session *session, struct proto_buffer *out)
 {
     const struct id_ranges *ranges = &session->ack_ranges;
-    pack_array(out, 11 + (ranges->count > 0));
+    pack_array(out, session->identity != NULL ? 13U : 11U + (ranges->count > 0));
     pack_uint(out, FSM_OBJECT_SESSION);
     pack_uint(out, session->id);
     pack_bytes(out, session->owner, session->owner_bytes);
@@ -183,6 +188,11 @@ static void image_session(const struct session *session, struct proto_buffer *ou
     }
     if (ranges->count > 0) {
         pack_ranges(out, ranges);
+    } else if (session->identity != NULL) {
+        pack_nil(out);
+    }
+    if (session->identity != NULL) {
+        pack_binary(out, proto_text(session->identity->name));
     }
 }
 

@@ -430,6 +430,7 @@ const char *fsm_rule_broken(struct fsm *fsm)
     broken = broken != NULL ? broken : check_ending(fsm, &census);
     broken = broken != NULL ? broken : check_pending(fsm, &census);
     broken = broken != NULL ? broken : check_timers(fsm, &census);
+    broken = broken != NULL ? broken : fsm_identities_broken(fsm);
     return broken != NULL ? broken : check_counts(fsm, &census);
 }
 

@@ -71,6 +71,7 @@ struct grant *fsm_grant_create(struct fsm *fsm, struct lock *lock, struct sessio
     }
     fsm_grant_link(fsm, lock, grant);
     fsm_grant_link_session(fsm, grant, session);
+    fsm_trace_grant(fsm, grant, NULL);
     fsm_timer_set(fsm, &grant->timer, FSM_TIMER_GRANT);
     return grant;
 }
@@ -306,6 +307,9 @@ static const struct lock *close_in_quiet_time(struct fsm *fsm, const struct lock
 void fsm_lock_acquire(struct fsm *fsm, const struct call *call, struct answer *ret)
 {
     const struct proto_lock_acquire *body = &call->command->body.lock_acquire;
+    if (!fsm_quota_admits_acquire(fsm, call, ret)) {
+        return;
+    }
     const struct lock *lock = fsm_lock_find(fsm, body->key);
     if (fsm_is_quiet(fsm)) {
         lock = close_in_quiet_time(fsm, lock, call, ret);
@@ -344,6 +348,12 @@ bool fsm_request_is_known(const struct fsm *fsm, uint64_t session_id, uint64_t r
     return session != NULL && fsm_history_find(session, request_id) != NULL;
 }
 
+bool fsm_session_holds(struct fsm *fsm, uint64_t session_id, struct proto_bytes key)
+{
+    struct search search = {.lock = fsm_lock_find(fsm, key), .session = fsm_session_find(fsm, session_id)};
+    return search.lock != NULL && search.session != NULL && find(fsm, &search) != NULL;
+}
+
 bool fsm_acquire_would_wait(struct fsm *fsm, uint64_t session_id, const struct proto_lock_acquire *acquire)
 {
     const struct lock *lock = acquire->wait_ms == 0 ? NULL : fsm_lock_find(fsm, acquire->key);
@@ -351,9 +361,8 @@ bool fsm_acquire_would_wait(struct fsm *fsm, uint64_t session_id, const struct p
         return acquire->wait_ms != 0 && fsm_is_quiet(fsm);
     }
     const struct session *session = fsm_session_find(fsm, session_id);
-    struct search search = {.lock = lock, .session = session};
     if (session != NULL &&
-        (fsm_lock_delay_is_of(lock, session) || (acquire->reentrant && find(fsm, &search) != NULL))) {
+        (fsm_lock_delay_is_of(lock, session) || (acquire->reentrant && fsm_session_holds(fsm, session_id, acquire->key)))) {
         return false;
     }
     struct grant_wish wish = wish_of(acquire);

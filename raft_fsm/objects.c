@@ -148,6 +148,7 @@ void fsm_session_free(struct fsm *fsm, struct session *session)
     fsm_session_unindex(fsm, session);
     fsm_tree_remove(&fsm->sessions, &session->by_id);
     fsm_history_free(fsm, session);
+    fsm_identity_leave(fsm, session);
     fsm_release(fsm, session->owner, session->owner_bytes);
     fsm_pool_give(&fsm->sessions_pool, session);
 }
@@ -296,6 +297,9 @@ void fsm_grant_link_session(struct fsm *fsm, struct grant *grant, struct session
     }
     session->grants_last = grant;
     session->grants_count++;
+    if (session->identity != NULL) {
+        session->identity->grants_count++;
+    }
     fsm_crowd_join(fsm, grant);
 }
 
@@ -313,6 +317,9 @@ static void grant_unlink_session(struct grant *grant)
         session->grants_last = grant->session_previous;
     }
     session->grants_count--;
+    if (session->identity != NULL) {
+        session->identity->grants_count--;
+    }
 }
 
 void fsm_grant_free(struct fsm *fsm, struct grant *grant)

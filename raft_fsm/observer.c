@@ -18,6 +18,28 @@ uint64_t fsm_oldest_wait_ms(const struct fsm *fsm)
     return oldest == NULL ? 0 : fsm->time_ms - oldest->queued_ms;
 }
 
+void fsm_trace_grants(struct fsm *fsm, fsm_grant_cb trace)
+{
+    fsm->observed.trace = trace;
+}
+
+void fsm_trace_grant(const struct fsm *fsm, const struct grant *grant, const enum proto_end_reason *end)
+{
+    if (fsm->observed.trace == NULL) {
+        return;
+    }
+    const struct session *session = grant->session;
+    struct fsm_grant_change change = {.key = {grant->lock->key, grant->lock->key_bytes},
+                                      .owner = {session->owner, session->owner_bytes},
+                                      .identity = session->identity == NULL ? NULL : session->identity->name,
+                                      .session_id = session->id,
+                                      .token = grant->token,
+                                      .fence = grant->lock->fence,
+                                      .ends = end != NULL,
+                                      .reason = end == NULL ? PROTO_END_RELEASED : *end};
+    fsm->observed.trace(fsm->observed.ctx, &change);
+}
+
 void fsm_observe_grant(const struct fsm *fsm, const struct lock *lock, struct grant *grant)
 {
     grant->granted_ms = (uint32_t)fsm->time_ms;
@@ -29,6 +51,7 @@ void fsm_observe_grant(const struct fsm *fsm, const struct lock *lock, struct gr
 void fsm_observe_grant_end(const struct fsm *fsm, const struct grant *grant,
                            enum proto_end_reason reason)
 {
+    fsm_trace_grant(fsm, grant, &reason);
     if (fsm->observed.by != NULL) {
         uint32_t held_ms = (uint32_t)(fsm->time_ms - grant->granted_ms);
         fsm->observed.by->grant_ended(fsm->observed.ctx, reason, held_ms);

@@ -22,6 +22,18 @@ struct fsm_observer {
 /* Report the following entries to `observer`. NULL ends the reports. */
 void fsm_observe(struct fsm *fsm, const struct fsm_observer *observer, void *ctx);
 
+/* A grant begins or ends. */
+struct fsm_grant_change {
+    struct proto_bytes key, owner;
+    const char *identity; /* may be NULL */
+    uint64_t session_id, token, fence;
+    bool ends;
+    enum proto_end_reason reason; /* if it ends */
+};
+typedef void (*fsm_grant_cb)(void *ctx, const struct fsm_grant_change *change);
+/* The same for an audit log, with the `ctx` of fsm_observe(). */
+void fsm_trace_grants(struct fsm *fsm, fsm_grant_cb trace);
+
 /* How long the oldest request in any queue has waited; 0 if all queues are empty. Constant time. */
 uint64_t fsm_oldest_wait_ms(const struct fsm *fsm);
 

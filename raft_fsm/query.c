@@ -253,6 +253,29 @@ static uint64_t query_request_get(const struct fsm *fsm, const struct proto_requ
     return 1;
 }
 
+/* ---- access ---- */
+
+static uint64_t query_access_get(const struct fsm *fsm, const struct proto_request *request,
+                                 struct proto_rows *rows, struct proto_reply *ret_reply)
+{
+    (void)request;
+    (void)rows;
+    const struct fsm_rules *applied = fsm_rules(fsm, FSM_RULES_APPLIED);
+    const struct fsm_rules *observed = fsm_rules(fsm, FSM_RULES_OBSERVED);
+    ret_reply->body.access = (struct proto_access_reply){.version = fsm->access.version,
+                                                         .has_rules = applied->version != 0,
+                                                         .rules = {applied->file, applied->file_bytes},
+                                                         .has_observed = observed->version != 0,
+                                                         .observed = {observed->file, observed->file_bytes}};
+    return 1 + (applied->file_bytes + observed->file_bytes) / 64;
+}
+
+static uint64_t query_identity_list(const struct fsm *fsm, const struct proto_request *request,
+                                    struct proto_rows *rows, struct proto_reply *ret_reply)
+{
+    return fsm_query_identities(fsm, &request->body.identity_list, rows, ret_reply);
+}
+
 /* ---- */
 
 uint64_t fsm_session_ttl(const struct fsm *fsm, uint64_t session_id)

@@ -78,9 +78,14 @@ const char *fsm_restore_globals(struct fsm *fsm, const void *image, size_t size)
     }
     fsm->next_session_id = cursor_uint(&in);
     fsm->next_work_number = cursor_uint(&in);
+    bool has_access = version == 2 && (elements == 10 || elements == 13);
+    elements -= has_access;
     bool succeeds = version == 2 && elements == 12;
     if (succeeds) {
         read_succession(fsm, &in);
+    }
+    if (has_access) {
+        fsm_access_restore(fsm, &in);
     }
     if (!cursor_at_end(&in) || elements != (version == 1 ? 7 : succeeds ? 12 : 9) || fsm->next_token == 0 || fsm->next_session_id == 0 ||
         fsm->next_work_number == 0) {
@@ -224,7 +229,7 @@ static bool read_ranges(struct fsm *fsm, struct session *session, struct cursor 
 }
 
 static bool read_session(struct fsm *fsm, struct restore_links *links, struct session *session,
-                         struct cursor *in, bool has_ranges)
+                         struct cursor *in, uint32_t elements)
 {
     struct proto_bytes owner = cursor_binary_max(in, PROTO_OWNER_BYTES_MAX);
     session->ttl_ms = cursor_uint_max(in, PROTO_TTL_MS_MAX);
@@ -246,8 +251,16 @@ static bool read_session(struct fsm *fsm, struct restore_links *links, struct se
             return false;
         }
     }
+    bool has_ranges = elements == 12 || (elements == 13 && !cursor_nil(in));
     if (has_ranges && !read_ranges(fsm, session, in)) {
         return false;
+    }
+    if (elements == 13) {
+        struct proto_bytes identity = cursor_binary(in);
+        if (!proto_text_valid(identity, 1, PROTO_IDENTITY_BYTES_MAX)) {
+            return false;
+        }
+        fsm_identity_join(fsm, session, identity);
     }
     return cursor_at_end(in) && session->ttl_ms >= PROTO_TTL_MS_MIN;
 }
@@ -258,14 +271,14 @@ const char *fsm_restore_session(struct fsm *fsm, struct restore_links *links, co
     uint32_t elements = cursor_array(&in);
     (void)cursor_uint(&in); /* the kind, known already */
     uint64_t id = cursor_uint(&in);
-    if (elements != 11 && elements != 12) {
+    if (elements < 11 || elements > 13) {
         return "snapshot: a session cannot be read";
     }
     if (in.expected != NULL || id == 0 || id >= fsm->next_session_id || fsm_session_find(fsm, id) != NULL) {
         return "snapshot: a session's id is not possible, or there twice";
     }
     struct session *session = fsm_session_create(fsm, id);
-    return read_session(fsm, links, session, &in, elements == 12) ? NULL : "snapshot: a session cannot be read";
+    return read_session(fsm, links, session, &in, elements) ? NULL : "snapshot: a session cannot be read";
 }
 
 /* ---- lock ---- */

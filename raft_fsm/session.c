@@ -22,6 +22,7 @@
 
 static void renew(struct fsm *fsm, struct session *session, uint64_t ttl_ms)
 {
+    ttl_ms = fsm_quota_ttl(session, ttl_ms);
     uint64_t deadline_ms = fsm_deadline_after(fsm, ttl_ms);
     session->ttl_ms = ttl_ms;
     session->deadline_ms = deadline_ms > session->deadline_ms ? deadline_ms : session->deadline_ms;
@@ -62,6 +63,7 @@ static void open_new(struct fsm *fsm, const struct fsm_command *command, struct 
     const struct proto_session_open *body = &command->body.session_open;
     struct session *session = fsm_session_create(fsm, fsm->next_session_id);
     fsm->next_session_id++;
+    fsm_identity_join(fsm, session, command->identity);
     memcpy(session->digest, command->digest, sizeof session->digest);
     session->lock_delay_ms = body->lock_delay_ms;
     fsm_session_set_owner(fsm, session, body->owner);
@@ -80,7 +82,9 @@ void fsm_session_open(struct fsm *fsm, const struct call *call, struct answer *r
         session = NULL;
     }
     if (session == NULL && body->resume_id == 0) {
-        open_new(fsm, command, ret);
+        if (fsm_quota_admits_open(fsm, call, ret)) {
+            open_new(fsm, command, ret);
+        }
     } else if (session == NULL) {
         fsm_answer_status(ret, PROTO_STATUS_SESSION_EXPIRED);
     } else if (memcmp(session->digest, command->digest, sizeof session->digest) != 0) {

@@ -15,6 +15,7 @@
 #include "protocol/limits.h"
 #include "raft_fsm/crowd.h"
 #include "raft_fsm/fsm.h"
+#include "raft_fsm/identity.h"
 #include "raft_fsm/levels.h"
 #include "raft_fsm/observer.h"
 #include "raft_fsm/pool.h"
@@ -66,7 +67,10 @@ _Static_assert(sizeof(struct object) == 16, "each lock has one");
       "the session has reached its limit of 1024 unacknowledged requests: raise ack_floor, or use more sessions") \
     X(EPOCH, 6, "the epoch has reached its limit of 65535")                                                       \
     X(VALUES, 7,                                                                                                  \
-      "the values that wait for this lock have reached their limit of 4194304 bytes: use smaller values")
+      "the values that wait for this lock have reached their limit of 4194304 bytes: use smaller values")         \
+    X(QUOTA, 8, "") /* fsm->quota_text */                                                                         \
+    X(CHANGED, 9, "another administrator has changed this meanwhile: check it, and repeat the command")           \
+    X(NO_PASSWORD, 10, "the access rules have no such section with identity = password: add it, and apply them")
 
 enum fsm_detail {
 #define X(name, number, text) FSM_DETAIL_##name = number,
@@ -141,6 +145,7 @@ struct session {
     uint64_t ack_floor;
     struct id_ranges ack_ranges; /* above it */
     uint64_t last_request_id;
+    struct fsm_identity *identity; /* may be NULL */
     uint8_t *owner; /* NULL if empty */
     uint32_t owner_bytes;
     struct window window;
@@ -245,6 +250,7 @@ struct fsm {
     uint64_t quiet_until_ms;
     unsigned former_count;
     struct fsm_former_member former[FSM_FORMER_MAX];
+    struct fsm_access access;
 
     const struct fsm_limits *limits; /* of the level */
     struct tree locks;    /* struct lock by key */
@@ -278,9 +284,11 @@ struct fsm {
     uint32_t hand_ons_left;
     struct lock *hand_on_next; /* when the command that runs has its answer, so that effects stand in the order of the grants */
     struct proto_holder holder; /* of the HELD that is being answered */
+    char quota_text[PROTO_DETAIL_BYTES_MAX]; /* of the rejection that is being answered */
 
     struct { /* observer.c */
         const struct fsm_observer *by; /* or NULL */
+        fsm_grant_cb trace;            /* or NULL */
         void *ctx;
         struct waiter *oldest, *newest;
     } observed;
@@ -503,6 +511,8 @@ void fsm_observe_wait(struct fsm *fsm, struct waiter *waiter);
 void fsm_observe_wait_end(struct fsm *fsm, const struct waiter *waiter);
 void fsm_observe_renewal(const struct fsm *fsm, const struct session *session);
 void fsm_observe_session_end(const struct fsm *fsm, enum proto_end_reason reason);
+/* Of a grant that is linked. `end` NULL: it begins. */
+void fsm_trace_grant(const struct fsm *fsm, const struct grant *grant, const enum proto_end_reason *end);
 
 /* ---- image.c, digest.c ---- */
 

@@ -1,6 +1,6 @@
 /* Owns the step from a formation to the one that replaces it, and the quiet time at the beginning of the new one.
  *
- *   N1  Values are taken over. Sessions, grants and waits are not: their clients hear that they are lost.
+ *   N1  Values and access rules are taken over. Sessions, grants and waits are not: their clients hear that they are lost.
  *   N2  Clients that have not heard of it may still believe that they hold locks. So nothing is granted before `quiet_until_ms`.
  *       Each key behaves as if a lock-delay ran: an acquire that waits is granted when the time is over.
  *   N3  The next token is greater than any that the state knows of, and than the floor, which must be greater than any that the
@@ -64,6 +64,7 @@ struct fsm *fsm_succeed(const struct fsm *fsm, const struct fsm_succession *succ
     next->next_session_id = fsm->next_session_id;
     take_former(next, fsm, succession);
     take_values(next, fsm);
+    fsm_access_inherit(next, fsm);
     return next;
 }
 

@@ -7,6 +7,7 @@
 #define CLI_EXITS(X)                                                                                  \
     X(OK,           0,    "done")                                                                     \
     X(USAGE,        64,   "invalid command line")                                                     \
+    X(DENIED,       116,  "the client's identity may not do this")                                    \
     X(NOT_FOUND,    117,  "no such lock, session or node")                                            \
     X(UNKNOWN,      118,  "no answer in time: the request may or may not have taken effect")          \
     X(FAILED,       119,  "rejected or failed for another reason, which the message names")           \

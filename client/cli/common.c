@@ -197,6 +197,8 @@ enum cli_exit cli_exit_of(int result)
     case LOCKSTEP_UNKNOWN:
     case LOCKSTEP_CLOSED:
         return CLI_EXIT_UNKNOWN;
+    case LOCKSTEP_DENIED:
+        return CLI_EXIT_DENIED;
     case LOCKSTEP_NOT_FOUND:
         return CLI_EXIT_NOT_FOUND;
     case LOCKSTEP_INVALID:

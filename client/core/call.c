@@ -125,6 +125,16 @@ static unsigned texts_of(enum proto_kind kind, union proto_request_body *body, s
     case PROTO_SESSION_KILL:
         first = &body->session_kill.reason;
         break;
+    case PROTO_ACCESS_APPLY:
+        first = &body->access_apply.rules;
+        break;
+    case PROTO_ACCESS_PASSWORD:
+        first = &body->access_password.identity;
+        second = &body->access_password.digest;
+        break;
+    case PROTO_IDENTITY_LIST:
+        first = &body->identity_list.after;
+        break;
     default:
         break; /* no strings */
     }

@@ -209,6 +209,7 @@ void lsc_core_connected(struct lsc_core *core, struct boot_time now)
         .cluster_id = core->cluster_id,
         .agent = {(const uint8_t *)core->owner, (uint32_t)strlen(core->owner)},
         .formation_id = core->formation.id,
+        .password = proto_text(core->config.password == NULL ? "" : core->config.password),
     };
     size_t begin = proto_frame_begin(&core->out);
     proto_encode_hello_request(&core->out, &hello);

@@ -121,6 +121,8 @@ static void learn(struct lsc_core *core, struct boot_time now, struct lsc_call *
     case PROTO_LOCK_GET:
         if (ok && call->verifies) {
             lsc_verify_lock(core, call->grant, &reply->body.lock);
+        } else if (reply->status == PROTO_STATUS_DENIED && call->verifies) {
+            lsc_grant_lose(core, call->grant, GRANT_ENDED, LOCKSTEP_LOST_ENDED); /* a holder is never denied this */
         }
         break;
     case PROTO_CLUSTER_STATUS:
@@ -151,6 +153,25 @@ static void learn(struct lsc_core *core, struct boot_time now, struct lsc_call *
     }
 }
 
+/* A quota has shortened the TTL that a renewal asked for. Its caller must not count on the longer one. */
+static void check_ttl(struct lsc_core *core, const struct lsc_call *call, struct lsc_outcome *outcome,
+                      char buffer[DETAIL_BYTES])
+{
+    uint64_t asked_ms = call->request.body.session_renew.ttl_ms;
+    uint64_t got_ms = outcome->reply->body.session.ttl_ms;
+    if (got_ms >= asked_ms || got_ms < PROTO_TTL_MS_MIN) {
+        return;
+    }
+    if (core->session.ttl_ms == asked_ms) {
+        core->session.ttl_ms = got_ms;
+    }
+    (void)snprintf(buffer, DETAIL_BYTES,
+                   "the quota ttl-max allows no TTL of %llums; the session was renewed for %llums",
+                   (unsigned long long)asked_ms, (unsigned long long)got_ms);
+    outcome->result = LOCKSTEP_DENIED;
+    outcome->detail = buffer;
+}
+
 static void on_final(struct lsc_core *core, struct boot_time now, struct lsc_call *call, const struct proto_reply *reply)
 {
     char buffer[DETAIL_BYTES];
@@ -162,6 +183,9 @@ static void on_final(struct lsc_core *core, struct boot_time now, struct lsc_cal
     bool own = call == core->session.opener || call == core->session.renewal;
     bool refused = own && reply->status != PROTO_STATUS_OK;
     learn(core, now, call, &outcome);
+    if (reply->kind == PROTO_SESSION_RENEW && reply->status == PROTO_STATUS_OK) {
+        check_ttl(core, call, &outcome, buffer);
+    }
     if (refused) {
         lsc_session_refused(core, now, outcome.result, outcome.detail);
     } else if (call == core->session.closer) {

@@ -29,7 +29,8 @@
     X(SYSTEM,          NOT_DONE, "the system could not provide a thread, a descriptor or random bytes")  \
     X(TOO_MANY_HOLDS,  NOT_DONE, "the grant was entered too often")                                      \
     X(CLOSED,          UNKNOWN,  "the client was closed during the operation")                           \
-    X(REQUEST_REUSED,  NOT_DONE, "another process used the same request id in this session; repeat the call")
+    X(REQUEST_REUSED,  NOT_DONE, "another process used the same request id in this session; repeat the call") \
+    X(DENIED,          NOT_DONE, "access denied")
 
 static const struct row {
     int result;
@@ -172,6 +173,8 @@ int result_of_status(enum proto_status status)
         return LOCKSTEP_TOO_MANY_HOLDS;
     case PROTO_STATUS_REQUEST_REUSED:
         return LOCKSTEP_REQUEST_REUSED;
+    case PROTO_STATUS_DENIED:
+        return LOCKSTEP_DENIED;
     case PROTO_STATUS_STALE_REQUEST:
     case PROTO_STATUS_QUEUED:
         break;

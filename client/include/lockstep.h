@@ -88,8 +88,9 @@ enum lockstep_result {
     LOCKSTEP_SYSTEM = 20,        /**< not done: the system could not provide a thread, a descriptor or random bytes */
     LOCKSTEP_TOO_MANY_HOLDS = 21,/**< not done: a reentrant grant was entered too often */
     LOCKSTEP_CLOSED = 22,        /**< unknown : the client was closed during the operation */
-    LOCKSTEP_REQUEST_REUSED = 23 /**< not done: another process that uses the same session sent a different request with
+    LOCKSTEP_REQUEST_REUSED = 23,/**< not done: another process that uses the same session sent a different request with
                                       the same id, by chance; repeat the call */
+    LOCKSTEP_DENIED = 24         /**< not done: the client's identity may not do this; lockstep_error_message() says why */
 };
 
 /** Whether an operation took effect. */
@@ -131,6 +132,9 @@ enum {
     LOCKSTEP_ENDPOINTS_MAX = 16,
     LOCKSTEP_PERMITS_MAX = 65535,
     LOCKSTEP_CLUSTER_NAME_BYTES_MAX = 64,
+    LOCKSTEP_RULES_BYTES_MAX = 65536,
+    LOCKSTEP_IDENTITY_BYTES_MAX = 255,
+    LOCKSTEP_PASSWORD_BYTES_MAX = 128,
     LOCKSTEP_MEMBERS_MAX = 15        /**< nodes of a cluster */
 };
 #define LOCKSTEP_TTL_MS_MIN ((int64_t)100)
@@ -749,6 +753,57 @@ typedef bool (*lockstep_backup_cb)(void *arg, const struct lockstep_backup *back
  *         for another client), LOCKSTEP_UNSUPPORTED (upgrade the node), LOCKSTEP_UNREACHABLE, LOCKSTEP_UNKNOWN. Blocks.
  */
 LOCKSTEP_EXPORT int lockstep_cluster_backup(struct lockstep_client *client, lockstep_backup_cb cb, void *arg);
+
+/* ==== access rules (docs/access.md). These functions block, and are for administrators: others get LOCKSTEP_DENIED ==== */
+
+struct lockstep_access {
+    uint64_t version;     /**< grows with each change of rules or passwords */
+    bool enforced;        /**< false: the leader has tls = off, and allows everything */
+    const char *rules;    /**< the file that was applied last, with a terminator; NULL: none */
+    size_t rules_bytes;
+    const char *observed; /**< the same for rules that are only observed */
+    size_t observed_bytes;
+};
+LOCKSTEP_EXPORT int lockstep_access_get(struct lockstep_client *client, struct lockstep_access **ret_access);
+LOCKSTEP_EXPORT void lockstep_access_free(struct lockstep_access *access);
+
+/**
+ * Replace the access rules. No client loses a lock by this.
+ * @param version  from lockstep_access_get().
+ * @param observe  keep the applied rules in force, and log what these would reject.
+ * @return LOCKSTEP_OK; LOCKSTEP_INVALID: lockstep_error_message() names the line; LOCKSTEP_REFUSED: somebody has changed the
+ *         rules since `version`; LOCKSTEP_UNSUPPORTED: the cluster is at feature level 1; LOCKSTEP_UNKNOWN; …
+ */
+LOCKSTEP_EXPORT int lockstep_access_apply(struct lockstep_client *client, uint64_t version, const void *rules,
+                                          size_t rules_bytes, bool observe);
+
+/**
+ * Generate a password for the section `name`, which has `identity = password`. The cluster gets only its hash.
+ * @param version      from lockstep_access_get().
+ * @param keep_old_ms  0..LOCKSTEP_WAIT_MS_MAX: earlier passwords stay valid for at most this long.
+ * @return LOCKSTEP_OK; LOCKSTEP_NOT_FOUND: no such section; LOCKSTEP_REFUSED: it got another password since `version`;
+ *         LOCKSTEP_UNKNOWN: earlier passwords may be ending, so call it again; …
+ */
+LOCKSTEP_EXPORT int lockstep_access_password(struct lockstep_client *client, uint64_t version, const char *name,
+                                             int64_t keep_old_ms, char ret_password[LOCKSTEP_PASSWORD_BYTES_MAX + 1]);
+
+struct lockstep_identity_row {
+    uint64_t sessions_count;
+    uint64_t grants_count;
+    uint64_t waits_count;
+    uint64_t password_id;      /**< the public part of its newest valid password; 0: none */
+    uint64_t old_remaining_ms; /**< how long the password before it stays valid */
+    char identity[LOCKSTEP_IDENTITY_BYTES_MAX + 1]; /**< "uri:…", "dns:…" or "password:NAME" */
+};
+struct lockstep_identity_list {
+    const struct lockstep_identity_row *rows; /**< in byte order */
+    size_t count;
+    bool more; /**< there are more: ask again with `after` = the last row's identity */
+};
+/** One page of the identities that are in the rules or have sessions: those after `after` (NULL: all), 1..256 rows. */
+LOCKSTEP_EXPORT int lockstep_identity_list(struct lockstep_client *client, const char *after, uint32_t max,
+                                           struct lockstep_identity_list **ret_list);
+LOCKSTEP_EXPORT void lockstep_identity_list_free(struct lockstep_identity_list *list);
 
 /* ==== the same on a libuv loop ====
  * Call the functions below, and all functions on locks that come from them, only on the loop's thread (exception:

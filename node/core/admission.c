@@ -4,7 +4,6 @@
 
 #include "node/core/replies.h"
 #include "node/core/core_state.h"
-#include "protocol/assert.h"
 #include "protocol/decode.h"
 
 static struct proto_bytes body_of(const struct request *request)
@@ -32,18 +31,6 @@ static bool admission_decode(struct core *core, struct request *request)
     return false;
 }
 
-/* Who may send what. Later: access rules by principal. */
-static bool admission_authorise(struct core *core, struct request *request)
-{
-    const struct proto_operation *operation = proto_operation_find(request->message.kind);
-    LOCKSTEP_ASSERT(operation != NULL);
-    if (operation->sent_by == PROTO_INTERNAL) {
-        request_refuse(core, request, PROTO_STATUS_UNSUPPORTED, "only a node may do this", 0);
-        return false;
-    }
-    return true;
-}
-
 /* Field by field was done by the decoder; here is what concerns several of them. */
 static bool admission_validate(struct core *core, struct request *request)
 {
@@ -65,49 +52,38 @@ static bool admission_validate(struct core *core, struct request *request)
     return wrong == NULL;
 }
 
-static const admission_stage stages[] = {
-    admission_decode,   admission_authenticate, admission_authorise,
-    admission_validate, admission_limit,        admission_route,
-    admission_state,    formation_admit_upgrade,
+struct stage {
+    const char *name;
+    admission_stage run;
 };
 
-/* The only trace of who did it and why: never left out (admission_limit.c bounds how many there are). */
-static void log_admin(struct core *core, const struct request *request)
+static const struct stage on_arrival[] = {
+    {"decode", admission_decode},
+    {"authenticate", admission_authenticate},
+    {"authorise", admission_authorise},
+    {"validate", admission_validate},
+    {"limit", admission_limit},
+    {"rate", admission_rate},
+    {"schedule", scheduler_admit},
+    {NULL, NULL},
+};
+static const struct stage in_its_turn[] = {
+    {"route", admission_route},
+    {"state", admission_state},
+    {"upgrade", formation_admit_upgrade},
+    {"access", admission_access},
+    {NULL, NULL},
+};
+
+static bool passes(struct core *core, struct request *request, const struct stage *stage)
 {
-    const union proto_request_body *body = &request->message.body;
-    char key[PROTO_KEY_BYTES_MAX + 1];
-    char reason_text[PROTO_REASON_BYTES_MAX + 1];
-    struct proto_bytes reason = {NULL, 0};
-    struct logger_field fields[7] = {
-        LOGGER_NUMBER("connection", request->connection->id),
-        LOGGER_TEXT("peer", request->connection->name),
-        LOGGER_NUMBER("request", request->message.id),
-        LOGGER_TEXT("operation", proto_operation_find(request->message.kind)->name),
-    };
-    size_t count = 4;
-    switch (request->message.kind) {
-    case PROTO_FORCE_RELEASE:
-        fields[count++] = LOGGER_TEXT("key", core_log_text(body->force_release.key, key, sizeof(key)));
-        fields[count++] = LOGGER_NUMBER("token", body->force_release.token);
-        reason = body->force_release.reason;
-        break;
-    case PROTO_SESSION_KILL:
-        fields[count++] = LOGGER_NUMBER("session", body->session_kill.session_id);
-        reason = body->session_kill.reason;
-        break;
-    case PROTO_CLUSTER_TRANSFER:
-        fields[count++] = LOGGER_NUMBER("to", body->cluster_transfer.node_id);
-        break;
-    case PROTO_CLUSTER_CHANGE:
-        fields[count++] = LOGGER_NUMBER("node", body->cluster_change.node_id);
-        break;
-    default:
-        break;
+    for (; stage->run != NULL; stage++) {
+        request->stage = stage->name;
+        if (!stage->run(core, request)) {
+            return false;
+        }
     }
-    if (reason.size > 0) {
-        fields[count++] = LOGGER_TEXT("reason", core_log_text(reason, reason_text, sizeof(reason_text)));
-    }
-    core_log(core, LOGGER_INFO, "admin_request", fields, count);
+    return true;
 }
 
 static void hand_over(struct core *core, struct request *request)
@@ -118,7 +94,7 @@ static void hand_over(struct core *core, struct request *request)
     }
     core->dirty = true;
     if (request_is_of_admin(request)) {
-        log_admin(core, request);
+        audit_request(core, request); /* never left out: admission_limit.c bounds how many there are */
     }
     if (proto_operation_find(request->message.kind)->served_by == PROTO_LOG) {
         proposer_add(core, request);
@@ -129,12 +105,17 @@ static void hand_over(struct core *core, struct request *request)
 
 void admission_run(struct core *core, struct request *request)
 {
-    for (size_t i = 0; i < sizeof(stages) / sizeof(stages[0]); i++) {
-        if (!stages[i](core, request)) {
-            return;
-        }
+    if (passes(core, request, on_arrival)) {
+        admission_resume(core, request);
     }
-    hand_over(core, request);
+}
+
+void admission_resume(struct core *core, struct request *request)
+{
+    if (passes(core, request, in_its_turn)) {
+        request->stage = "apply";
+        hand_over(core, request);
+    }
 }
 
 void admission_refuse_frame(struct core *core, struct core_connection *connection, struct proto_bytes body,

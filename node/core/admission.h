@@ -19,15 +19,22 @@ struct admission_state_max {
     struct local_time warned; /* not again before */
 };
 
-/* True: pass it on. False: the stage has answered it, the request is gone. */
+/* True: pass it on. False: the stage has answered it, or keeps it for admission_resume(). */
 typedef bool (*admission_stage)(struct core *core, struct request *request);
 
 /* Takes one request through the stages and hands it to the proposer or to the reads. */
 void admission_run(struct core *core, struct request *request);
+/* The stages behind the scheduler. */
+void admission_resume(struct core *core, struct request *request);
+/* admission_authorise A5 */
+void admission_decided(struct core *core, struct request *request);
 
 /* The stages with files of their own. */
 bool admission_authenticate(struct core *core, struct request *request);
+bool admission_authorise(struct core *core, struct request *request);
 bool admission_limit(struct core *core, struct request *request);
+bool admission_rate(struct core *core, struct request *request);
+bool admission_access(struct core *core, struct request *request);
 bool admission_route(struct core *core, struct request *request);
 bool admission_state(struct core *core, struct request *request);
 

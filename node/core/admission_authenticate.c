@@ -1,4 +1,4 @@
-/* Admission, stage 2: the secret -> its digest. From here on nobody needs the secret: the state machine compares the
+/* Admission: the secret -> its digest. From here on nobody needs the secret: the state machine compares the
  * digest (it knows the sessions), and the log has no secrets. A connection keeps its last secret and digest, so that a
  * client with one session pays for one hash. */
 #include <openssl/crypto.h>

@@ -1,4 +1,4 @@
-/* Admission, stage 5: reject what is more than the node will hold or a connection may ask, with a time to come back.
+/* Admission: reject what is more than the node will hold or a connection may ask, with a time to come back.
  *
  *   L1  A waiting acquire takes no room that other requests need. Waits have limits of their own. Beyond them, an acquire is
  *       rejected only if it would begin to wait.
@@ -150,6 +150,10 @@ static bool may_wait(struct core *core, struct request *request)
 
 bool admission_limit(struct core *core, struct request *request)
 {
+    const struct core_connection *connection = request->connection;
+    if (connection->caller.monitors && connection->requests_count == 1) {
+        return true; /* an overloaded node must not look dead */
+    }
     if (!has_room(core, request) || !may_wait(core, request)) {
         return false;
     }

@@ -1,4 +1,4 @@
-/* Admission, stage 6: what only the leader may answer is sent to the leader. A leader that does not serve yet has not
+/* Admission: what only the leader may answer is sent to the leader. A leader that does not serve yet has not
  * applied what was granted before its term, so it is no better than any other node. */
 #include "node/core/admission.h"
 #include "node/core/core_state.h"

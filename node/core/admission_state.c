@@ -1,4 +1,4 @@
-/* Admission, stage 7: the limit of the state in bytes (the setting state-max). Every node holds the whole state in memory, and
+/* Admission: the limit of the state in bytes (the setting state-max). Every node holds the whole state in memory, and
  * twice while it installs a snapshot. Values that nobody removes could fill all nodes at once, and again after each start.
  *
  * Invariants

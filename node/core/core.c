@@ -19,6 +19,7 @@ void core_options_init(struct core_options *options)
     *options = (struct core_options){
         .cluster_name = "",
         .version = "",
+        .administrators = "",
         .entries_in_flight_max = 4,
         .entry_bytes_target = (size_t)64 * 1024,
         .renew_delay_ms = 100,
@@ -52,6 +53,8 @@ struct core *core_create(const struct core_options *options, const struct core_r
     core->fsm = fsm_create();
     fsm_effects_init(&core->effects);
     requests_init(&core->requests);
+    scheduler_init(&core->scheduler);
+    core->audit_limit = (struct logger_limit){.window_ms = 1000, .burst = AUDIT_REJECTIONS_PER_SECOND_MAX};
     core_connections_init(&core->connections, seed);
     core_table_init(&core->dispatch.waits, seed);
     cluster_clock_init(&core->clock, options->clock_step_ms_max);
@@ -83,6 +86,7 @@ void core_free(struct core *core)
     core_table_done(&core->dispatch.waits);
     proposer_done(&core->proposer);
     requests_done(&core->requests);
+    core_access_done(&core->access);
     if (core->snapshot != NULL) {
         fsm_snapshot_end(core->snapshot);
     }
@@ -305,6 +309,7 @@ void core_turn(struct core *core, struct local_time now)
     core->leader_known = false;
     note_quiet(core);
     core_connections_expire(core);
+    scheduler_run(core);
     reads_run(core, core->now);   /* before proposing: the proof's messages go ahead of the entries' */
     propose_all(core, core->now); /* after all that was received is queued (C4) */
     leave_run(core, core->now);   /* last: the replica takes no entries once it hands over */

@@ -57,6 +57,8 @@ struct core_output {
     /* One event for the log, as logger_event() takes it. */
     void (*log)(void *ctx, enum logger_level level, const char *event, const struct logger_field *fields,
                 size_t count);
+    /* The same for the audit log. Not called with CORE_AUDIT_OFF. */
+    void (*audit)(void *ctx, const char *event, const struct logger_field *fields, size_t count);
     /* The process must end (an entry this version does not know, a broken invariant): does not return. */
     void (*fatal)(void *ctx, const char *message);
     /* For metrics; both may be NULL. The last reading of the clock, in microseconds: called for each request. */
@@ -70,6 +72,13 @@ enum core_check {
     CORE_CHECK_OFF,
     CORE_CHECK_SAMPLED, /* now and then, and only while the state is small: see core_check.c */
     CORE_CHECK_ALWAYS,  /* after every entry: for tests */
+};
+
+/* What goes to the audit log. */
+enum core_audit {
+    CORE_AUDIT_OFF,
+    CORE_AUDIT_CHANGES, /* administrators' operations, and rejections */
+    CORE_AUDIT_ALL,     /* also each grant and its end */
 };
 
 struct core_options {
@@ -93,6 +102,8 @@ struct core_options {
     unsigned digest_every_entries;   /* the state's digest is taken at multiples of this index; default 1024 */
     enum core_check check_invariants; /* of the state machine's whole state; default CORE_CHECK_SAMPLED */
     bool tls;                        /* the node takes TLS connections; without them, everybody may do everything */
+    const char *administrators;      /* identities, separated by single spaces; default "" */
+    enum core_audit audit;
 };
 
 /* Fill in the defaults named above. */
@@ -119,6 +130,8 @@ void core_connection_secured(struct core *core, uint64_t connection, const char 
 /* The node itself made the connection, for its monitoring: it may read status and metrics without an identity. */
 void core_connection_monitors(struct core *core, uint64_t connection);
 void core_connection_closed(struct core *core, uint64_t connection);
+/* How large a body the connection may send. More than PROTO_REQUEST_BODY_BYTES_MAX if it may apply access rules. */
+size_t core_request_bytes_max(struct core *core, uint64_t connection);
 /* One frame's body (after proto_frame_take()), the connection's first being hello. Gathers only; decides in core_turn(),
  * except that hello, ping and refusals may be answered at once.
  * @return false if there is no room for it now: the shell keeps the frame, reads nothing more from this connection, and hands it

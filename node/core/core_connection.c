@@ -3,8 +3,6 @@
 #include "node/core/core_connection.h"
 
 #include <stdio.h>
-#include <stdlib.h>
-#include <string.h>
 
 #include "node/core/admission.h"
 #include "node/core/core_state.h"
@@ -113,23 +111,9 @@ void core_connection_opened(struct core *core, struct local_time now, uint64_t i
     link_last(connections, connection);
 }
 
-void core_connection_secured(struct core *core, uint64_t id, const char *names)
-{
-    struct core_connection *connection = core_connection_find(core, id);
-    LOCKSTEP_ASSERT(connection != NULL && !connection->greeted && connection->certificate_names == NULL);
-    connection->certificate_names = strdup(names);
-    LOCKSTEP_ASSERT(connection->certificate_names != NULL);
-}
-
-void core_connection_monitors(struct core *core, uint64_t id)
-{
-    struct core_connection *connection = core_connection_find(core, id);
-    LOCKSTEP_ASSERT(connection != NULL);
-    connection->monitors = true;
-}
-
 static void forget_requests(struct core *core, struct core_connection *connection)
 {
+    scheduler_close(core, &connection->backlog);
     while (connection->requests_first != NULL) {
         struct request *request = connection->requests_first;
         if (request->state == REQUEST_WAITING) {
@@ -171,7 +155,7 @@ void core_connection_closed(struct core *core, uint64_t id)
     core_connection_greeted(core, connection);
     unlink_all(&core->connections, connection);
     core_table_remove(&core->connections.table, &connection->node);
-    free(connection->certificate_names);
+    caller_done(&connection->caller);
     fsm_pool_give(&core->connections.pool, connection);
 }
 
@@ -193,6 +177,17 @@ void core_connection_free_reserve(struct core *core, struct core_connection *con
 
 /* ---- frames ---- */
 
+static bool is_too_large(struct core *core, const struct core_connection *connection, struct proto_bytes body)
+{
+    if (body.size <= PROTO_REQUEST_BODY_BYTES_MAX) {
+        return false;
+    }
+    struct proto_request request;
+    struct proto_error error;
+    (void)proto_decode_request(body, connection->version, &request, &error); /* the kind is set in any case */
+    return request.kind != PROTO_ACCESS_APPLY || body.size > core_request_bytes_max(core, connection->id);
+}
+
 bool core_receive(struct core *core, struct local_time now, uint64_t id, struct proto_bytes body)
 {
     core_see_time(core, now);
@@ -204,7 +199,7 @@ bool core_receive(struct core *core, struct local_time now, uint64_t id, struct 
         greeting_receive(core, connection, body);
         return true;
     }
-    if (body.size > PROTO_REQUEST_BODY_BYTES_MAX) {
+    if (is_too_large(core, connection, body)) {
         admission_refuse_frame(core, connection, body, PROTO_STATUS_MALFORMED,
                                "the request is larger than 8192 bytes");
         core_connection_end(core, connection, "request too large");
@@ -254,7 +249,7 @@ struct local_time core_connections_deadline(const struct core *core)
 
 /* ---- session -> connection ---- */
 
-static struct session_route *find_route(struct core *core, uint64_t session_id)
+struct session_route *session_route_of(struct core *core, uint64_t session_id)
 {
     struct core_table *routes = &core->connections.routes;
     struct core_table_node *at = core_table_first(routes, core_table_hash(routes, session_id, 0));
@@ -269,7 +264,7 @@ static struct session_route *find_route(struct core *core, uint64_t session_id)
 
 void session_route_set(struct core *core, uint64_t session_id, struct core_connection *connection)
 {
-    struct session_route *route = find_route(core, session_id);
+    struct session_route *route = session_route_of(core, session_id);
     if (route != NULL && route->connection->id >= connection->id) {
         return; /* an older one: what comes on it may have been under way for long, and nobody may listen there */
     }
@@ -292,13 +287,13 @@ void session_route_set(struct core *core, uint64_t session_id, struct core_conne
 
 struct core_connection *session_route_find(struct core *core, uint64_t session_id)
 {
-    struct session_route *route = find_route(core, session_id);
+    struct session_route *route = session_route_of(core, session_id);
     return route == NULL ? NULL : route->connection;
 }
 
 void session_route_remove(struct core *core, uint64_t session_id)
 {
-    struct session_route *route = find_route(core, session_id);
+    struct session_route *route = session_route_of(core, session_id);
     if (route != NULL) {
         route_drop(core, route);
     }

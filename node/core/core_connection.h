@@ -6,8 +6,10 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+#include "node/core/caller.h"
 #include "node/core/core_table.h"
 #include "node/core/request.h"
+#include "node/core/scheduler.h"
 #include "node/base/local_time.h"
 #include "protocol/message.h"
 
@@ -20,6 +22,7 @@ struct session_route {
     struct core_connection *connection;
     struct session_route *next; /* of the same connection */
     struct session_route *previous;
+    uint64_t booked_ms; /* admission_rate T2: local time up to which renewals have used their rate */
 };
 
 struct core_connection {
@@ -35,8 +38,8 @@ struct core_connection {
     bool dead;    /* nothing is sent any more: it is being closed */
     uint64_t version;
     char name[CORE_CONNECTION_NAME_BYTES];
-    char *certificate_names; /* NULL without TLS */
-    bool monitors;
+    struct caller caller;
+    struct backlog backlog;
 
     struct request *requests_first; /* unanswered, in the order of their arrival */
     struct request *requests_last;
@@ -89,6 +92,7 @@ struct local_time core_connections_deadline(const struct core *core);
 
 /* The session is in use on this connection; it hears of its events unless a newer one does. */
 void session_route_set(struct core *core, uint64_t session_id, struct core_connection *connection);
+struct session_route *session_route_of(struct core *core, uint64_t session_id);
 struct core_connection *session_route_find(struct core *core, uint64_t session_id);
 void session_route_remove(struct core *core, uint64_t session_id);
 void session_routes_clear(struct core *core);

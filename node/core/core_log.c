@@ -15,6 +15,8 @@ static const struct {
     [CORE_HELLO_LATE] = {"hello_late", LOGGER_INFO},
     [CORE_MALFORMED] = {"request_malformed", LOGGER_WARNING},
     [CORE_OVERLOADED] = {"request_refused_overload", LOGGER_WARNING},
+    [CORE_DENIED] = {"request_denied", LOGGER_WARNING},
+    [CORE_WOULD_REJECT] = {"would_reject", LOGGER_WARNING},
 };
 
 void core_log(struct core *core, enum logger_level level, const char *event, const struct logger_field *fields,

@@ -18,6 +18,8 @@ enum core_complaint {
     CORE_HELLO_LATE,
     CORE_MALFORMED,
     CORE_OVERLOADED,
+    CORE_DENIED,
+    CORE_WOULD_REJECT,
     CORE_COMPLAINTS,
 };
 

@@ -35,6 +35,7 @@ static void apply(void *ctx, uint64_t index, uint64_t term, const void *data, si
     struct proposed_entry *entry = proposer_match(core, index, term);
     LOCKSTEP_ASSERT(entry == NULL || core->serving);
     counting_entry(core, entry);
+    audit_entry(core);
     struct fsm_effects *effects = core->serving ? &core->effects : NULL;
     if (fsm_apply(core->fsm, data, size, effects, &error) != FSM_APPLIED) {
         fatal(core, index, error.detail);

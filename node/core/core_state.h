@@ -5,6 +5,7 @@
 #define LOCKSTEP_NODE_CORE_CORE_STATE_H
 
 #include "node/core/admission.h"
+#include "node/core/audit.h"
 #include "node/core/clock.h"
 #include "node/core/core.h"
 #include "node/core/core_connection.h"
@@ -63,6 +64,9 @@ struct core {
 
     struct requests requests;
     struct core_connections connections;
+    struct core_access access;
+    struct scheduler scheduler;
+    struct logger_limit audit_limit;
     struct cluster_clock clock;
     struct proposer proposer;
     struct formation formation;

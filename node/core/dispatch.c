@@ -46,6 +46,7 @@ static void begin_wait(struct core *core, struct request *request)
     session_route_set(core, request->message.session_id, request->connection);
     counting_request(core, request);
     request_move(request, REQUEST_WAITING);
+    request_decided(core, request);
     core_table_insert(waits, &request->wait_node,
                       core_table_hash(waits, request->message.session_id, request->message.id));
 }

@@ -102,6 +102,7 @@ void greeting_receive(struct core *core, struct core_connection *connection, str
     core_connection_greeted(core, connection);
     connection->greeted = true;
     connection->version = version;
+    caller_take_password(&connection->caller, hello.password);
     greeting_answer(core, connection, version, PROTO_STATUS_OK, "");
     char agent[PROTO_OWNER_BYTES_MAX + 1];
     core_log(core, LOGGER_DEBUG, "hello",

@@ -86,8 +86,36 @@ static void measure_members(const struct core *core, struct metrics *metrics)
     metrics->spare_nodes[0] = count_spare(status, metrics->voters);
 }
 
-static void measure_state(const struct core *core, struct metrics *metrics)
+/* One series for each section with a quota that counts something: that of its fullest identity. */
+static void measure_quotas(struct core *core, struct metrics *metrics)
 {
+    core_access_refresh(core);
+    const struct rules *rules = core->access.rules[FSM_RULES_APPLIED].parsed;
+    int64_t thousandths[PROTO_RULES_IDENTITIES_MAX];
+    memset(thousandths, -1, sizeof thousandths);
+    metrics->identities_count = 0;
+    for (size_t i = 0; rules != NULL && i < rules->identities_count; i++) {
+        const struct fsm_identity *identity = fsm_identity_find(core->fsm, proto_text(rules->identities[i].name));
+        int64_t *fullest = &thousandths[rules->identities[i].section - rules->sections];
+        for (unsigned quota = 0; identity != NULL && quota <= PROTO_QUOTA_WAITS; quota++) {
+            const uint64_t used[] = {identity->sessions_count, identity->grants_count + identity->waits_count,
+                                     identity->waits_count};
+            uint64_t max = identity->quotas.max[quota];
+            if (max != 0 && max != PROTO_UNLIMITED && (int64_t)(used[quota] * 1000 / max) > *fullest) {
+                *fullest = (int64_t)(used[quota] * 1000 / max);
+            }
+        }
+    }
+    for (size_t i = 0; rules != NULL && i < rules->sections_count; i++) {
+        if (thousandths[i] >= 0) {
+            metrics_add_quota(metrics, proto_text(rules->sections[i].name), thousandths[i]);
+        }
+    }
+}
+
+static void measure_state(struct core *core, struct metrics *metrics)
+{
+    measure_quotas(core, metrics);
     struct fsm_counts counts;
     fsm_counts(core->fsm, &counts);
     metrics->feature_level[0] = (int64_t)formation_level(core);

@@ -253,6 +253,7 @@ static void command_of(const struct core *core, const struct request *request, s
     }
     if (message->kind == PROTO_SESSION_OPEN) {
         memcpy(ret_command->digest, request->digest, sizeof(ret_command->digest));
+        ret_command->identity = proto_text(request->tenant == NULL ? "" : request->tenant->name);
     }
 }
 
@@ -319,7 +320,9 @@ static void entry_sent(struct core *core, struct proposed_entry *entry, uint64_t
         struct request *request = queue_take(proposer);
         LOCKSTEP_ASSERT(request == entry->requests[i]); /* P1 */
         request_move(request, REQUEST_PROPOSED);
-        request_drop_body(core, request);
+        if (core->options.audit == CORE_AUDIT_OFF) { /* else the line about its answer names the key */
+            request_drop_body(core, request);
+        }
     }
     proposer->in_flight++;
     proposer->commands_in_flight += entry->count;

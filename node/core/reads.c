@@ -45,6 +45,9 @@ static uint64_t answer_query(struct core *core, struct request *request)
     struct proto_reply reply = {.id = 0};
     uint64_t work = fsm_query(core->fsm, time_of(core, request), &request->message, &core->rows, &reply);
     reply.applied_index = core->applied_index;
+    if (reply.kind == PROTO_ACCESS_GET) {
+        reply.body.access.enforced = core->options.tls;
+    }
     request_answer(core, request, &reply);
     return work;
 }
@@ -117,6 +120,7 @@ static void hold(struct core *core, struct local_time now, struct request *reque
         reads->held_until = (struct local_time){now.ms + READS_HELD_MS};
     }
     request_list_append(&reads->held, request);
+    scheduler_release(core, request); /* other clients of its identity do read */
 }
 
 /* Behind those that came later: in front of them, who reads nothing and has asked for more than the turns until then look at would

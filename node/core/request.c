@@ -1,6 +1,7 @@
 /* One request's life (request.h). Owns the memory of requests and their bodies; never decides anything. */
 #include "node/core/request.h"
 
+#include <stdlib.h>
 #include <string.h>
 
 #include "node/core/replies.h"
@@ -100,10 +101,12 @@ static void unlink_connection(struct core *core, struct request *request)
 struct request *request_create(struct core *core, struct core_connection *connection, struct proto_bytes body)
 {
     struct requests *requests = &core->requests;
-    LOCKSTEP_ASSERT(body.size <= PROTO_REQUEST_BODY_BYTES_MAX);
-    bool large = body.size > REQUEST_INLINE_BYTES;
+    LOCKSTEP_ASSERT(body.size <= PROTO_RULES_REQUEST_BYTES_MAX);
     struct request *request = fsm_pool_take_raw(&requests->pool);
-    request->body = large ? fsm_pool_take_raw(&requests->bodies) : request->inline_body;
+    request->body = body.size <= REQUEST_INLINE_BYTES           ? request->inline_body
+                    : body.size <= PROTO_REQUEST_BODY_BYTES_MAX ? fsm_pool_take_raw(&requests->bodies)
+                                                                : malloc(body.size);
+    LOCKSTEP_ASSERT(request->body != NULL);
     if (body.size > 0) {
         memcpy(request->body, body.data, body.size);
     }
@@ -113,6 +116,10 @@ struct request *request_create(struct core *core, struct core_connection *connec
     request->received_us = counting_now_us(core);
     request->read_id = 0;
     request->reserved = false;
+    request->keeps = false;
+    request->undecided = false;
+    request->tenant = NULL;
+    request->table = NULL;
     request->state = REQUEST_FREE;
     request_move(request, REQUEST_RECEIVED);
     link_connection(request, connection);
@@ -130,15 +137,30 @@ void request_move(struct request *request, enum request_state state)
 
 void request_drop_body(struct core *core, struct request *request)
 {
-    if (request->body != NULL && request->body != request->inline_body) {
+    if (request->table != NULL) {
+        free(request->table);
+        request->table = NULL;
+    }
+    if (request->body_bytes > PROTO_REQUEST_BODY_BYTES_MAX) {
+        free(request->body);
+    } else if (request->body != NULL && request->body != request->inline_body) {
         fsm_pool_give(&core->requests.bodies, request->body);
     }
     request->body = NULL;
 }
 
-void request_forget(struct core *core, struct request *request)
+void request_decided(struct core *core, struct request *request)
 {
     request_drop_body(core, request);
+    if (core->options.tls) {
+        admission_decided(core, request);
+        scheduler_release(core, request);
+    }
+}
+
+void request_forget(struct core *core, struct request *request)
+{
+    request_decided(core, request);
     unlink_connection(core, request);
     request_move(request, REQUEST_FREE);
     fsm_pool_give(&core->requests.pool, request);
@@ -150,13 +172,40 @@ void request_orphan(struct core *core, struct request *request)
     unlink_connection(core, request);
 }
 
+struct proto_bytes request_key(const struct request *request)
+{
+    const union proto_request_body *body = &request->message.body;
+    LOCKSTEP_ASSERT(request->body != NULL);
+    switch ((int)request->message.kind) {
+    case PROTO_LOCK_ACQUIRE:
+        return body->lock_acquire.key;
+    case PROTO_LOCK_EXTEND:
+        return body->lock_extend.key;
+    case PROTO_LOCK_RELEASE:
+        return body->lock_release.key;
+    case PROTO_LOCK_SET_VALUE:
+        return body->lock_set_value.key;
+    case PROTO_LOCK_GET:
+        return body->lock_get.key;
+    case PROTO_LOCK_LIST:
+        return body->lock_list.prefix;
+    case PROTO_FENCE_CHECK:
+        return body->fence_check.key;
+    case PROTO_FORCE_RELEASE:
+        return body->force_release.key;
+    default:
+        return proto_text("");
+    }
+}
+
 bool request_is_of_admin(const struct request *request)
 {
     const struct proto_operation *operation = proto_operation_find(request->message.kind);
     bool asks_for_progress = request->message.kind == PROTO_CLUSTER_BACKUP || /* which has log lines of its own */
                              (request->message.kind == PROTO_CLUSTER_CHANGE &&
                               request->message.body.cluster_change.incarnation != 0);
-    return operation != NULL && operation->sent_by == PROTO_ADMIN && !asks_for_progress;
+    return operation != NULL && operation->sent_by == PROTO_ADMIN && operation->served_by != PROTO_QUERY &&
+           !asks_for_progress;
 }
 
 /* What became of an administrator's operation that admission has logged; connection and request are those of its line. */
@@ -179,6 +228,7 @@ void request_answer(struct core *core, struct request *request, const struct pro
 {
     counting_request(core, request);
     LOCKSTEP_ASSERT(request->state != REQUEST_FREE);
+    audit_answer(core, request, reply);
     log_admin_answer(core, request, reply);
     /* The strings of a reply may point into the request's body, so it goes only after the bytes are out; and the
      * request leaves its connection before, because sending may end the connection. */
@@ -217,6 +267,6 @@ bool request_keeps_or_returns(const struct request *request)
     case PROTO_LOCK_CANCEL:
         return true;
     default:
-        return false;
+        return request->keeps; /* a session.open that resumes */
     }
 }

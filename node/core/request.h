@@ -13,6 +13,8 @@
  *      +--> READING --- reads_ready(), or stale ---->|                                                  |
  *      +--> LOCAL ----- reads_run() ---------------->+--------------------------------------------------+
  *
+ * A RECEIVED request may wait within admission, for the turn of its identity (scheduler.h).
+ *
  * Invariants
  *  R1  A request is answered exactly once, as its last act; then the object is free and no list has it. If its
  *      connection is gone the answer is dropped, but the request goes its way.
@@ -30,6 +32,7 @@
 
 struct core;
 struct core_connection;
+struct tenant;
 
 enum request_state {
     REQUEST_FREE,
@@ -58,8 +61,15 @@ struct request {
     uint64_t received_us;               /* counting_now_us() */
     uint64_t read_id;                   /* READING: the proof that it shares; 0 before it is asked for */
     bool reserved;                      /* it has the reserved room of its connection (admission_limit L3) */
+    bool keeps;                         /* with TLS: it keeps or returns something of a session whose secret it has */
+    bool undecided;                     /* admission_authorise A5: it is counted, */
+    uint64_t access_version;            /* and was authorised by these rules */
+    struct tenant *tenant;              /* scheduler S1: whose window it uses, or NULL, */
+    uint32_t cost;                      /* and how much of it */
+    const char *stage;                  /* of admission, which has it or has answered it; "apply" after the last */
+    uint8_t *table;                     /* admission_access.c; lives as long as the body */
     uint8_t digest[PROTO_DIGEST_BYTES]; /* of the secret, if the operation carries one */
-    uint8_t *body; /* `inline_body`, or of the pool of large bodies; NULL once it is not needed */
+    uint8_t *body; /* `inline_body`, of the pool of large bodies, or allocated for access.apply; NULL once it is not needed */
     struct proto_request message; /* its strings point into `body` */
     uint8_t inline_body[REQUEST_INLINE_BYTES];
 };
@@ -91,6 +101,8 @@ struct request *request_create(struct core *core, struct core_connection *connec
 void request_move(struct request *request, enum request_state state);
 /* The bytes of the body are not needed any more (they are in an entry). */
 void request_drop_body(struct core *core, struct request *request);
+/* It is answered, or begins to wait for a lock: it gives back what it needed on its way. */
+void request_decided(struct core *core, struct request *request);
 
 /* Ends. The caller has taken the request out of the list of its state. Kind and id of the reply are filled in here. */
 void request_answer(struct core *core, struct request *request, const struct proto_reply *reply);
@@ -102,6 +114,8 @@ void request_forget(struct core *core, struct request *request);
 /* The connection goes: the request stays on its way, its answer will be dropped. */
 void request_orphan(struct core *core, struct request *request);
 
+/* Its key or prefix; empty if it has none. Only while it has its body. */
+struct proto_bytes request_key(const struct request *request);
 /* An administrator's operation, which is logged. A question how far it is, is none. */
 bool request_is_of_admin(const struct request *request);
 /* Renewals keep sessions alive: they may wait for company. */

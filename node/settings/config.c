@@ -358,6 +358,12 @@ static void doubt_address(const struct config *config, enum config_key key, cons
 
 void config_doubts(const struct config *config, struct config_errors *ret_doubts)
 {
+    if (config->tls == CONFIG_TLS_REQUIRE && config->administrators.text[0] == '\0') {
+        config_error(ret_doubts, "administrators is not set: nobody can apply access rules, replace a node or back up");
+    }
+    if (config->audit == 0 && config->audit_file.text[0] != '\0') {
+        config_error(ret_doubts, "audit-file is set, but audit is off: set audit to changes or all");
+    }
     if (config->tls == CONFIG_TLS_OFF && config->tls_certificate.text[0] != '\0') {
         config_error(ret_doubts, "tls-certificate is set, but tls is off: set tls to accept or require");
     }

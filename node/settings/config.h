@@ -45,6 +45,8 @@ typedef uint64_t config_type_CHECK;    /* enum core_check */
 typedef uint64_t config_type_LEVEL;    /* enum logger_level */
 typedef uint64_t config_type_FORMAT;   /* enum logger_format */
 typedef uint64_t config_type_TLS;      /* enum config_tls */
+typedef uint64_t config_type_AUDIT;    /* enum core_audit */
+typedef struct config_text config_type_IDENTITIES; /* separated by single spaces */
 typedef struct config_text config_type_PATH;
 typedef struct config_text config_type_ADDRESS;
 typedef struct config_cluster config_type_CLUSTER;

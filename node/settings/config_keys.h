@@ -4,7 +4,8 @@
  *  field      member of struct config; its unit is that of the type
  *  name       key in the file; flag --<name>; environment variable LOCKSTEPD_<NAME>, dashes as underscores
  *  section    the file's section
- *  type       NUMBER; DURATION (milliseconds); SIZE (bytes); CHECK, LEVEL, FORMAT, TLS (a choice); PATH; ADDRESS; CLUSTER; PEERS
+ *  type       NUMBER; DURATION (milliseconds); SIZE (bytes); CHECK, LEVEL, FORMAT, TLS, AUDIT (a choice);
+ *             IDENTITIES; PATH; ADDRESS; CLUSTER; PEERS
  *  default    as it would be written; "" where there is none
  *  min, max   in the type's unit; of an ADDRESS, min is the port if none is written; 0, 0 where they mean nothing
  *  help       whole sentences; the first is what --help shows first */
@@ -130,6 +131,8 @@
       "PEM file with the private key of tls-certificate, without a passphrase.")                                    \
     X(tls_ca, "tls-ca", "tls", PATH, "", 0, 0,                                                                      \
       "PEM file with the CAs that issue the certificates of nodes and clients.")                                    \
+    X(administrators, "administrators", "tls", IDENTITIES, "", 0, 0,                                                \
+      "Identities that may do everything, whatever the access rules say. Use the same list on every node.")         \
                                                                                                                     \
     X(proposals_in_flight, "proposals-in-flight", "proposals", NUMBER, "4", 1, 64,                                  \
       "Maximum number of log entries proposed and not yet committed. Meanwhile, new requests gather for the "       \
@@ -157,6 +160,11 @@
     X(log_level, "log-level", "log", LEVEL, "info", 0, 0,                                                           \
       "The least important level that is logged.")                                                                  \
     X(log_format, "log-format", "log", FORMAT, "logfmt", 0, 0,                                                      \
-      "Format of the log lines.")
+      "Format of the log lines.")                                                                                   \
+    X(audit, "audit", "log", AUDIT, "off", 0, 0,                                                                    \
+      "What goes to the audit log. changes: administrators' operations, and rejected requests. all: also each "     \
+      "grant and its end.")                                                                                         \
+    X(audit_file, "audit-file", "log", PATH, "", 0, 0,                                                              \
+      "File of the audit log; without it, standard output. The node starts a new file if this one is renamed.")
 
 #endif

@@ -31,6 +31,10 @@ static const char *sample_value(enum config_key key)
         return "/etc/lockstep/tls/node.key";
     case CONFIG_KEY_tls_ca:
         return "/etc/lockstep/tls/ca.crt";
+    case CONFIG_KEY_administrators:
+        return "uri:spiffe://example.org/admin";
+    case CONFIG_KEY_audit_file:
+        return "/var/log/lockstep/audit.log";
     case CONFIG_KEY_data_dir:
         return "/var/lib/lockstep";
     case CONFIG_KEY_peers:

@@ -12,6 +12,7 @@
 #include "node/base/logger.h"
 #include "protocol/assert.h"
 #include "protocol/text/character.h"
+#include "protocol/access/access_rules.h"
 #include "protocol/text/duration.h"
 #include "protocol/text/host_port.h"
 
@@ -29,6 +30,7 @@ static const struct unit no_units[] = {{"", 1}, {NULL, 0}};
 
 static const char *const level_names[] = {"error", "warning", "info", "debug", NULL};
 static const char *const tls_names[] = {"off", "accept", "require", NULL};
+static const char *const audit_names[] = {"off", "changes", "all", NULL};
 static const char *const format_names[] = {"logfmt", "json", NULL};
 static const char *const check_names[] = {"off", "sampled", "always", NULL};
 
@@ -209,6 +211,7 @@ CHOICE(CHECK, check_names)
 CHOICE(LEVEL, level_names)
 CHOICE(FORMAT, format_names)
 CHOICE(TLS, tls_names)
+CHOICE(AUDIT, audit_names)
 
 /* ---- texts ---- */
 
@@ -242,6 +245,37 @@ void config_allowed_PATH(struct config_range range, char *ret_text, size_t size)
 {
     (void)range;
     (void)snprintf(ret_text, size, "an absolute path, /…, without quotes");
+}
+
+bool config_parse_IDENTITIES(const char *text, struct config_range range, config_type_IDENTITIES *ret_value, char *why)
+{
+    (void)range;
+    struct config_text words;
+    struct config_text list = {""};
+    char *rest = NULL;
+    size_t used = 0;
+    if (strlen(text) > CONFIG_TEXT_BYTES_MAX) {
+        return refuse(why, "is longer than %d bytes", CONFIG_TEXT_BYTES_MAX);
+    }
+    (void)snprintf(words.text, sizeof(words.text), "%s", text);
+    for (char *word = strtok_r(words.text, " \t\n,", &rest); word != NULL; word = strtok_r(NULL, " \t\n,", &rest)) {
+        const char *wrong = rules_certificate_name(word);
+        if (wrong != NULL) {
+            return refuse(why, "has an invalid identity: %s", wrong);
+        }
+        used += (size_t)snprintf(list.text + used, sizeof(list.text) - used, "%s%s", used > 0 ? " " : "", word);
+    }
+    *ret_value = list;
+    return used > 0 || refuse(why, "is empty");
+}
+void config_format_IDENTITIES(const config_type_IDENTITIES *value, char *ret_text, size_t size)
+{
+    config_format_PATH(value, ret_text, size);
+}
+void config_allowed_IDENTITIES(struct config_range range, char *ret_text, size_t size)
+{
+    (void)range;
+    (void)snprintf(ret_text, size, "uri:NAME or dns:NAME, separated by commas or spaces");
 }
 
 /* Complete an address with the default port if it has none. */

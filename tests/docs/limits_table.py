@@ -28,6 +28,10 @@ REQUEST = [
     ("Permits of a lock", "PROTO_PERMITS_MAX", INVALID),
     ("Rows in a page of a list", "PROTO_LIST_MAX", INVALID),
     ("Ranges of acknowledged ids in a request", "PROTO_ACK_RANGES_MAX", "`MALFORMED`"),
+    ("Bytes of the access rules", "PROTO_RULES_BYTES_MAX", INVALID),
+    ("Identities in the access rules", "PROTO_RULES_IDENTITIES_MAX", INVALID),
+    ("Bytes of an identity", "PROTO_IDENTITY_BYTES_MAX", "`INVALID`; ignored in a certificate"),
+    ("Bytes of a password", "PROTO_PASSWORD_BYTES_MAX", "`MALFORMED`"),
     ("Bytes of a request, expanded", "PROTO_REQUEST_BODY_BYTES_MAX",
      "`MALFORMED`, and the node closes the connection"),
 ]
@@ -41,6 +45,7 @@ STATE = [
     ("Unacknowledged requests of one session", "FSM_WINDOW_REPLIES_MAX", "`WINDOW_FULL`"),
     ("Ranges of acknowledged ids that the cluster keeps of one session", "FSM_ACK_RANGES_MAX",
      "the answers of a further one stay in the window"),
+    ("Passwords of one identity", "FSM_PASSWORDS_MAX", "the cluster forgets the oldest"),
     ("Nodes of a cluster", "PROTO_MEMBERS_MAX", "the node does not start"),
 ]
 NODE = [
@@ -73,6 +78,7 @@ TABLES = {"request": REQUEST, "cluster": STATE, "node": NODE, "client": CLIENT,
 
 # Names of protocol/limits.h that limit nothing a user can reach.
 INTERNAL = {"PROTO_KEY_BYTES_MIN", "PROTO_SECRET_BYTES", "PROTO_DIGEST_BYTES",
+            "PROTO_RULES_REQUEST_BYTES_MAX", "PROTO_PASSWORD_DIGEST_BYTES",
             "PROTO_FRAME_HEADER_BYTES", "FSM_ENTRY_BYTES_MAX", "FSM_ENTRY_COMMANDS_MAX",
             "FSM_EXPIRIES_PER_ENTRY", "FSM_RELEASES_PER_ENTRY"}
 

@@ -101,6 +101,18 @@ static struct proto_lock_acquire choose_acquire(struct input *input)
 }
 
 /* Operations of the log. */
+/* A node makes the table of the file. The state machine reads only the table: one row, for password:a. */
+static struct proto_access_apply choose_rules(struct input *input)
+{
+    static const char *const files[] = {"", "[a]\nidentity = dns:a password\nlock = *\nlocks-max = 2\nrate-max = 5",
+                                        "[a]\nidentity = dns:b\nlock = a\nread = jobs/\nbreak = b\nttl-max = 1s", "["};
+    struct proto_access_apply apply = {.version = input_byte(input)};
+    apply.observe = input_below(input, 2) == 1;
+    apply.rules = text(files[input_below(input, 4)]);
+    apply.table = text(apply.rules.size == 0 ? "" : "\x96\xaa" "password:a\x01\x02\x01\xcd\x03\xe8\x05");
+    return apply;
+}
+
 static void choose_command(struct input *input, const struct known *known, enum proto_kind kind,
                            union proto_request_body *body)
 {
@@ -145,6 +157,14 @@ static void choose_command(struct input *input, const struct known *known, enum 
         body->session_kill.session_id = choose_session(input, known);
         body->session_kill.reason = text(reasons[input_below(input, 2)]);
         break;
+    case PROTO_ACCESS_APPLY:
+        body->access_apply = choose_rules(input);
+        break;
+    case PROTO_ACCESS_PASSWORD:
+        body->access_password = (struct proto_access_password){input_byte(input), text("password:a"), 1,
+                                                               text("thirty-two bytes, as of a digest"), 0};
+        body->access_password.keep_old_ms = choose_ms(input, 0, PROTO_WAIT_MS_MAX);
+        break;
     default:
         break; /* session.close and epoch.raise have no fields */
     }
@@ -176,6 +196,9 @@ static void choose_query(struct input *input, const struct known *known, enum pr
     case PROTO_REQUEST_GET:
         body->request_get.session_id = choose_session(input, known);
         body->request_get.request_id = input_byte(input);
+        break;
+    case PROTO_IDENTITY_LIST:
+        body->identity_list.max = 1 + input_below(input, 3);
         break;
     case PROTO_CLUSTER_CHANGE:
         body->cluster_change.node_id = 1 + input_below(input, 5);

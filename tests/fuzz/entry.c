@@ -213,6 +213,7 @@ static void step_command(struct world *world)
     }
     if (kind == PROTO_SESSION_OPEN) {
         memset(command.digest, (int)client + 1, sizeof command.digest);
+        command.identity = proto_text(client % 2 == 0 ? "password:a" : client == 1 ? "dns:b" : "");
     }
     if (kind == PROTO_CLUSTER_UPGRADE) {
         choose_upgrade(world, &command.upgrade);
@@ -220,6 +221,9 @@ static void step_command(struct world *world)
         choose_body(input, &world->known, kind, &command.body);
     }
     begin_entry(world);
+    if (operation->since > world->writer.version) {
+        return;
+    }
     world->openers[world->writer.count] = (uint8_t)client;
     if (!fsm_entry_add(&world->writer, &command)) {
         end_entry(world);

@@ -123,6 +123,7 @@ static struct proto_cluster_reply cluster(struct input *input)
     return reply;
 }
 
+/* tidy: long because each shape of a reply has a case. */
 static void fill_body(struct input *input, const struct proto_request *request, struct proto_reply *reply)
 {
     union proto_reply_body *body = &reply->body;
@@ -183,6 +184,9 @@ static void fill_body(struct input *input, const struct proto_request *request, 
         body->backup.data = text(input_below(input, 2) == 0 ? "" : "LSSNAP");
         body->backup.pause_ms = number(input, 4);
         break;
+    case REPLY_ACCESS:
+    case REPLY_IDENTITY_LIST:
+        break; /* the client's core does not look into them */
     case REPLY_HOLDER:
         body->holder = holder(input);
         break;

@@ -143,9 +143,13 @@ static void step_connect(struct world *world)
     uint8_t how = input_byte(&world->input);
     world->places[place] = harness_connect_silent(world->h);
     world->silent[place] = true;
+    if (world->h->core->options.tls && how % 5 != 0) {
+        static const char *const names[] = {"dns:admin", "dns:a", "dns:b dns:a", ""};
+        core_connection_secured(world->h->core, world->places[place], names[how % 5 - 1]);
+    }
     if (how < 0xe0) {
         struct proto_hello_request hello = {PROTO_VERSION_MIN, PROTO_VERSION_MAX, how < 0xd0 ? 77 : how,
-                                            harness_text("fuzz"), 0};
+                                            harness_text("fuzz"), 0, {0}};
         harness_hello(world->h, world->places[place], &hello);
     }
 }
@@ -391,6 +395,14 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     memset(&world, 0, sizeof world);
     world.input = input_of(data, size);
     world.h = harness_create(NULL);
+    if (size > 0 && data[size - 1] % 4 == 3) { /* the last byte, so that the steps stay as they are */
+        struct core_options *options = &world.h->core->options;
+        options->tls = true;
+        options->administrators = "dns:admin";
+        options->audit = CORE_AUDIT_ALL;
+        options->fence_above = 1;
+        world.h->level_max = 2;
+    }
     proto_buffer_init(&world.image, SIZE_MAX);
     harness_lead(world.h);
     for (unsigned i = 0; i < STEPS_MAX && world.input.left > 0; i++) {

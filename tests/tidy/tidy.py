@@ -167,7 +167,8 @@ ARROWS = {
     "node": ("protocol/", "raft_fsm/", "node/"),
     "http": ("protocol/", "http/"),
     "client/core": ("protocol/", "client/core/", "client/include/lockstep.h"),
-    "client/cli": ("client/cli/", "client/core/endpoints.h", "protocol/text/", "lockstep.h"),
+    "client/cli": ("client/cli/", "client/core/endpoints.h", "protocol/text/", "protocol/access/", "protocol/decode.h",
+                   "lockstep.h"),
     "client": ("protocol/", "client/", "lockstep.h"),
 }
 RAFT_FOLDERS = ("node/replica/", "tests/")

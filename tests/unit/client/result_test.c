@@ -15,7 +15,7 @@ static const enum proto_status statuses[] = {
 #undef X
 };
 
-enum { STATUSES_COUNT = sizeof(statuses) / sizeof(statuses[0]), RESULTS_COUNT = LOCKSTEP_REQUEST_REUSED + 1 };
+enum { STATUSES_COUNT = sizeof(statuses) / sizeof(statuses[0]), RESULTS_COUNT = LOCKSTEP_DENIED + 1 };
 
 /* Of a request that was sent once. An earlier copy is the core's affair: it knows whether there was one. */
 static enum lockstep_outcome outcome_of(enum proto_outcome outcome)
@@ -83,6 +83,7 @@ static void a_refusal_keeps_its_name(void **state)
         {PROTO_STATUS_STALE_FENCE, LOCKSTEP_STALE_FENCE},
         {PROTO_STATUS_REFUSED, LOCKSTEP_REFUSED},
         {PROTO_STATUS_STATE_FULL, LOCKSTEP_LIMIT},
+        {PROTO_STATUS_DENIED, LOCKSTEP_DENIED},
         {PROTO_STATUS_TOO_MANY_HOLDS, LOCKSTEP_TOO_MANY_HOLDS},
         {PROTO_STATUS_REQUEST_REUSED, LOCKSTEP_REQUEST_REUSED},
     };

@@ -47,6 +47,7 @@ const struct sample samples[CONFIG_KEYS_COUNT] = {
     {"tls-certificate", "/tmp/node.crt", ""},
     {"tls-key", "/tmp/node.key", ""},
     {"tls-ca", "/tmp/ca.crt", ""},
+    {"administrators", "uri:spiffe://example.org/admin dns:root", "admin"},
     {"proposals-in-flight", "3", "65"},
     {"batch-bytes", "32KiB", "193KiB"},
     {"renew-delay", "0ms", "1001ms"},
@@ -56,6 +57,8 @@ const struct sample samples[CONFIG_KEYS_COUNT] = {
     {"http-listen", "localhost:7680", "7480"},
     {"log-level", "debug", "loud"},
     {"log-format", "json", "xml"},
+    {"audit", "all", "on"},
+    {"audit-file", "/tmp/audit.log", ""},
 };
 
 int reset(void **state)

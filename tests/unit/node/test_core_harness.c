@@ -158,6 +158,11 @@ static void fake_log(void *ctx, enum logger_level level, const char *event, cons
     }
 }
 
+static void fake_audit(void *ctx, const char *event, const struct logger_field *fields, size_t count)
+{
+    fake_log(ctx, LOGGER_DEBUG, event, fields, count);
+}
+
 static void fake_fatal(void *ctx, const char *message)
 {
     struct harness *h = ctx;
@@ -193,7 +198,7 @@ struct harness *harness_create(const struct core_options *options)
     proto_buffer_init(&h->scratch, PROTO_FRAME_BODY_BYTES_MAX);
     struct core_replica replica = {h, fake_propose, fake_read, fake_transfer, fake_status, fake_unix_ms, fake_replace,
                                    fake_backup, fake_backup_end};
-    struct core_output output = {h, fake_send, fake_is_slow, fake_read_on, fake_close, fake_log, fake_fatal, NULL, NULL};
+    struct core_output output = {h, fake_send, fake_is_slow, fake_read_on, fake_close, fake_log, fake_audit, fake_fatal, NULL, NULL};
     h->core = core_create(&h->options, &replica, &output);
     return h;
 }
@@ -342,7 +347,7 @@ void harness_hello(struct harness *h, uint64_t connection, const struct proto_he
 uint64_t harness_connect(struct harness *h)
 {
     uint64_t connection = harness_connect_silent(h);
-    struct proto_hello_request hello = {PROTO_VERSION_MIN, PROTO_VERSION_MAX, 77, harness_text("test"), 0};
+    struct proto_hello_request hello = {PROTO_VERSION_MIN, PROTO_VERSION_MAX, 77, harness_text("test"), 0, {0}};
     harness_hello(h, connection, &hello);
     struct proto_hello_reply reply;
     assert_true(harness_take_hello(h, connection, &reply));
@@ -371,7 +376,7 @@ void harness_send_bytes(struct harness *h, uint64_t connection, const void *data
 void harness_send(struct harness *h, uint64_t connection, const struct proto_request *request)
 {
     struct proto_buffer body;
-    proto_buffer_init(&body, PROTO_REQUEST_BODY_BYTES_MAX);
+    proto_buffer_init(&body, PROTO_RULES_REQUEST_BYTES_MAX);
     proto_encode_request(&body, PROTO_VERSION_MAX, request);
     assert_false(body.failed);
     harness_send_bytes(h, connection, body.data, body.size);

@@ -204,6 +204,17 @@ static void make_session_body(struct arbitrary *a, enum proto_kind kind, union p
     case PROTO_CLUSTER_BACKUP:
         body->cluster_backup = (struct proto_cluster_backup){within(a, 1, INT64_MAX), any(a)};
         break;
+    case PROTO_ACCESS_APPLY:
+        body->access_apply = (struct proto_access_apply){any(a), coin(a), binary_of(a, PROTO_VALUE_BYTES_MAX), {0}};
+        break;
+    case PROTO_ACCESS_PASSWORD:
+        body->access_password = (struct proto_access_password){
+            any(a), text_within(a, 1, PROTO_IDENTITY_BYTES_MAX), within(a, 1, UINT32_MAX),
+            proto_text("thirty-two bytes, as of a digest"), within(a, 0, PROTO_WAIT_MS_MAX)};
+        break;
+    case PROTO_IDENTITY_LIST:
+        body->identity_list = (struct proto_identity_list){owner_of(a), (uint32_t)within(a, 1, PROTO_LIST_MAX)};
+        break;
     case PROTO_CLUSTER_TRANSFER:
         body->cluster_transfer.node_id = any(a);
         break;
@@ -357,6 +368,14 @@ static void make_session_list(struct arbitrary *a, struct proto_session_list_rep
     }
 }
 
+static void make_identity_list(struct arbitrary *a, struct proto_identity_list_reply *list)
+{
+    *list = (struct proto_identity_list_reply){a->rows.identities, size_within(a, 0, PROTO_LIST_MAX), coin(a)};
+    for (uint32_t i = 0; i < list->count; i++) {
+        a->rows.identities[i] = (struct proto_identity_row){owner_of(a), any(a), any(a), any(a), any(a), any(a)};
+    }
+}
+
 static void make_cluster(struct arbitrary *a, struct proto_cluster_reply *cluster)
 {
     *cluster = (struct proto_cluster_reply){.cluster_id = any(a),
@@ -424,6 +443,13 @@ static void make_done(struct arbitrary *a, struct proto_reply *reply)
     case PROTO_SESSION_GET:
     case PROTO_SESSION_LIST:
         make_session_list(a, &reply->body.session_list);
+        break;
+    case PROTO_ACCESS_GET:
+        reply->body.access = (struct proto_access_reply){any(a), coin(a), coin(a), binary_of(a, PROTO_VALUE_BYTES_MAX),
+                                                         coin(a), binary_of(a, PROTO_VALUE_BYTES_MAX)};
+        break;
+    case PROTO_IDENTITY_LIST:
+        make_identity_list(a, &reply->body.identity_list);
         break;
     case PROTO_FENCE_CHECK:
         reply->body.fence.fence = any(a);
@@ -532,6 +558,7 @@ void arbitrary_message(struct arbitrary *a, enum message_kind kind, struct messa
         ret_message->as.hello_request.cluster_id = any(a);
         ret_message->as.hello_request.agent = owner_of(a);
         ret_message->as.hello_request.formation_id = positive(a);
+        ret_message->as.hello_request.password = text_within(a, 1, PROTO_PASSWORD_BYTES_MAX);
         return;
     case MESSAGE_HELLO_REPLY:
         make_hello_reply(a, &ret_message->as.hello_reply);

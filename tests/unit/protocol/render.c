@@ -161,8 +161,11 @@ static void render_hello_request(struct proto_buffer *text, const struct proto_h
     render_uint(text, "version_max", hello->version_max);
     render_uint(text, "cluster_id", hello->cluster_id);
     render_text(text, "agent", hello->agent);
-    if (hello->version_max >= 2 && hello->formation_id != 0) {
+    if (hello->version_max >= 2 && (hello->formation_id != 0 || hello->password.size > 0)) {
         render_uint(text, "formation_id", hello->formation_id);
+    }
+    if (hello->version_max >= 2 && hello->password.size > 0) {
+        render_text(text, "password", hello->password);
     }
 }
 

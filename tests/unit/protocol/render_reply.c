@@ -101,6 +101,32 @@ static void render_session_list(struct proto_buffer *text, const struct proto_se
     render_string(text, "]");
 }
 
+static void render_access(struct proto_buffer *text, const struct proto_access_reply *access)
+{
+    render_uint(text, "version", access->version);
+    render_bool(text, "enforced", access->enforced);
+    render_optional(text, "rules", access->has_rules, access->rules);
+    render_optional(text, "observed", access->has_observed, access->observed);
+}
+
+static void render_identity_list(struct proto_buffer *text, const struct proto_identity_list_reply *list)
+{
+    render_bool(text, "more", list->more);
+    render_word(text, "rows", "[");
+    for (uint32_t i = 0; i < list->count; i++) {
+        const struct proto_identity_row *row = &list->rows[i];
+        row_begin(text, i);
+        render_text(text, "identity", row->identity);
+        render_uint(text, "sessions_count", row->sessions_count);
+        render_uint(text, "grants_count", row->grants_count);
+        render_uint(text, "waits_count", row->waits_count);
+        render_uint(text, "password_id", row->password_id);
+        render_uint(text, "old_remaining_ms", row->old_remaining_ms);
+        row_end(text);
+    }
+    render_string(text, "]");
+}
+
 static void render_members(struct proto_buffer *text, uint64_t version, const struct proto_cluster_reply *cluster)
 {
     render_word(text, "members", "[");
@@ -201,6 +227,12 @@ static void render_done(struct proto_buffer *text, uint64_t version, const struc
     case PROTO_SESSION_GET:
     case PROTO_SESSION_LIST:
         render_session_list(text, &reply->body.session_list);
+        break;
+    case PROTO_ACCESS_GET:
+        render_access(text, &reply->body.access);
+        break;
+    case PROTO_IDENTITY_LIST:
+        render_identity_list(text, &reply->body.identity_list);
         break;
     case PROTO_REQUEST_GET:
         render_word(text, "request_status", proto_status_name((uint64_t)reply->body.request.status));

@@ -67,6 +67,24 @@ static void render_lock_request(struct proto_buffer *text, enum proto_kind kind,
     }
 }
 
+static void render_access_request(struct proto_buffer *text, enum proto_kind kind, const union proto_request_body *body)
+{
+    if (kind == PROTO_ACCESS_APPLY) {
+        render_uint(text, "version", body->access_apply.version);
+        render_bool(text, "observe", body->access_apply.observe);
+        render_binary(text, "rules", body->access_apply.rules);
+    } else if (kind == PROTO_ACCESS_PASSWORD) {
+        render_uint(text, "version", body->access_password.version);
+        render_text(text, "identity", body->access_password.identity);
+        render_uint(text, "password_id", body->access_password.password_id);
+        render_binary(text, "digest", body->access_password.digest);
+        render_uint(text, "keep_old_ms", body->access_password.keep_old_ms);
+    } else if (kind == PROTO_IDENTITY_LIST) {
+        render_text(text, "after", body->identity_list.after);
+        render_uint(text, "max", body->identity_list.max);
+    }
+}
+
 void render_request_body(struct proto_buffer *text, enum proto_kind kind,
                          const union proto_request_body *body)
 {
@@ -117,5 +135,6 @@ void render_request_body(struct proto_buffer *text, enum proto_kind kind,
         break;
     default:
         render_lock_request(text, kind, body);
+        render_access_request(text, kind, body);
     }
 }

@@ -33,7 +33,7 @@ static void a_status_is_found_by_its_code(void **state)
     assert_string_equal(row->text, "the node lost leadership before it could answer");
     assert_int_equal(row->outcome, PROTO_OUTCOME_UNKNOWN);
     assert_int_equal(row->next, PROTO_NEXT_ASKS_NEXT_LEADER);
-    assert_null(proto_status_find(26));
+    assert_null(proto_status_find(27));
     assert_null(proto_status_find(UINT64_MAX));
     assert_string_equal(proto_status_name(0), "OK");
     assert_string_equal(proto_status_name(999), "UNKNOWN_STATUS");
