@@ -121,6 +121,7 @@ void cli_take_member(char *argument, struct lockstep_member_change *change);
 int cli_change_members(const struct cli *cli, struct lockstep_client *client, const char *verb, struct lockstep_member_change *change);
 /* `cluster backup`: into the file `path`. */
 int cli_backup(const struct cli *cli, struct lockstep_client *client, const char *path);
+int cli_access(struct cli *cli, int argc, char **argv);
 int cli_force_release(struct cli *cli, int argc, char **argv);
 int cli_kill_session(struct cli *cli, int argc, char **argv);
 
@@ -135,6 +136,7 @@ const struct argp *cli_sessions_parser(void);
 const struct argp *cli_check_parser(void);
 const struct argp *cli_certificates_parser(void);
 const struct argp *cli_cluster_parser(void);
+const struct argp *cli_access_parser(void);
 const struct argp *cli_force_release_parser(void);
 const struct argp *cli_kill_session_parser(void);
 

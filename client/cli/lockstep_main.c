@@ -28,6 +28,7 @@ static const struct subcommand {
      "show the nodes, transfer leadership, upgrade, write a backup, replace a lost node"},
     {"certificates", cli_certificates, cli_certificates_parser, "DIR --nodes ID,... --clients NAME,...",
      "create a CA and TLS certificates"},
+    {"access", cli_access, cli_access_parser, "check|diff|apply|password|show", "manage access rules, quotas and passwords"},
     {"force-release", cli_force_release, cli_force_release_parser, "KEY --reason R", "take a lock away from its holders"},
     {"kill-session", cli_kill_session, cli_kill_session_parser, "ID --reason R", "end a session and release its locks"},
 };
