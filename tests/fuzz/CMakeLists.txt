@@ -2,6 +2,7 @@
 lockstep_fuzzer(message SOURCES message.c LINK lockstep_protocol CORPUS corpus/message)
 lockstep_fuzzer(entry SOURCES entry.c choose.c LINK lockstep_fsm CORPUS corpus/entry)
 lockstep_fuzzer(http SOURCES http.c LINK lockstep_http CORPUS corpus/http)
+lockstep_fuzzer(rules SOURCES rules.c LINK lockstep_access lockstep_fsm CORPUS corpus/rules)
 lockstep_fuzzer(config SOURCES config.c LINK lockstep_node CORPUS corpus/config)
 
 # These drive what unit tests drive, by the same means.
@@ -20,7 +21,7 @@ lockstep_fuzzer(storage SOURCES storage.c ../unit/replica/fake_disk.c ../unit/re
 
 # All of them, for a build of nothing else.
 add_custom_target(fuzz_targets DEPENDS
-    fuzz_http
+    fuzz_http fuzz_rules
     fuzz_message fuzz_entry fuzz_config fuzz_client fuzz_node fuzz_restore fuzz_wire fuzz_storage)
 
 # In a fuzz build: each target for a few seconds, from a copy of its corpus.
