@@ -489,7 +489,8 @@ static bool is_repeatable(const struct lsc_call *call)
         return true; /* by its request id, by the session's secret, or because it changes nothing */
     }
     return call->request.kind == PROTO_SESSION_KILL || call->request.kind == PROTO_CLUSTER_UPGRADE ||
-           call->request.kind == PROTO_CLUSTER_CHANGE ||
+           call->request.kind == PROTO_CLUSTER_CHANGE || operation->served_by == PROTO_QUERY ||
+           call->request.kind == PROTO_ACCESS_APPLY || call->request.kind == PROTO_ACCESS_PASSWORD ||
            (call->request.kind == PROTO_FORCE_RELEASE && call->request.body.force_release.token != 0);
 }
 
