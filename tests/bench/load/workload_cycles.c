@@ -9,6 +9,11 @@ void load_cycles_prepare(struct load_slot *slot)
     (void)snprintf(slot->key, sizeof slot->key, "bench/own/%010u", slot->client->number);
 }
 
+void load_others_prepare(struct load_slot *slot)
+{
+    (void)snprintf(slot->key, sizeof slot->key, "bench/oth/%010u", slot->client->number);
+}
+
 static void released_cb(void *arg, int result)
 {
     struct load_slot *slot = arg;
