@@ -114,6 +114,18 @@ static void want_greeting(void *ctx, const char *address, unsigned round)
     greetings_add(ctx, address, round);
 }
 
+static bool has_new_password(void *ctx)
+{
+    struct driver *driver = ctx;
+    char password[CLIENT_PASSWORD_BYTES_MAX + 1] = "";
+    if (driver->identity != NULL) {
+        tls_credentials_unref(client_identity_current(driver->identity, password));
+    }
+    bool differs = strcmp(password, driver->password) != 0;
+    explicit_bzero(password, sizeof password);
+    return differs;
+}
+
 static void copy_detail(char *buffer, size_t size, const char *detail)
 {
     size_t length = strnlen(detail, size - 1);
@@ -473,7 +485,8 @@ int driver_create(uv_loop_t *loop, struct client_options *options, struct driver
     driver->options.config.password = driver->password;
     options->text = options->identity = NULL;
     struct lsc_output output = {driver,      want_connect,  want_send,    want_close,
-                                fill_random, want_greeting, on_hold_lost, on_session_lost, on_limited};
+                                fill_random, want_greeting, on_hold_lost, on_session_lost,
+                                on_limited,  has_new_password};
     driver->core = lsc_core_create(&driver->options.config, &output, driver_now(driver));
     int result = driver->core == NULL ? result_set(LOCKSTEP_NO_MEMORY, "no memory for a client") : LOCKSTEP_OK;
     if (result == LOCKSTEP_OK && driver->options.identity[0] != '\0') {

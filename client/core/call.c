@@ -274,6 +274,7 @@ void lsc_call_end(struct lsc_core *core, struct lsc_call *call, const struct lsc
     if (call->grant != NULL) {
         call->grant->extends_pending -= call->counted;
         call->grant->given_up -= call->given_up;
+        call->grant->verifying &= !call->verifies;
     }
     lsc_call_finish(core, call);
 }
@@ -504,14 +505,21 @@ bool lsc_call_ambiguous(struct lsc_core *core, struct lsc_call *call)
     return false;
 }
 
+static void fail_verification(struct lsc_core *core, struct lsc_call *call, const struct lsc_outcome *outcome)
+{
+    if (call->verifies) {
+        lsc_call_end(core, call, outcome);
+    }
+}
+
 void lsc_calls_disconnected(struct lsc_core *core)
 {
     struct lsc_call *prev = NULL;
+    /* The next node must see the session's secret first, or access rules may deny them. */
+    visit_all(core, fail_verification, &(struct lsc_outcome){.result = LOCKSTEP_UNKNOWN, .detail = ""});
     for (struct lsc_call *call = core->lists[CALL_SENT].last; call != NULL; call = prev) {
         prev = call->prev;
-        if (call->verifies) {
-            lsc_call_fail(core, call, LOCKSTEP_UNKNOWN, "");
-        } else if (lsc_call_ambiguous(core, call)) {
+        if (lsc_call_ambiguous(core, call)) {
             lsc_call_again(core, call);
         }
     }

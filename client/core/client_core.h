@@ -49,6 +49,8 @@ struct lsc_output {
     void (*session_lost)(void *ctx, enum lockstep_lost_reason reason, const char *detail);
     /* A limit has kept back something that a caller waits for, for a second or longer. May be NULL. */
     void (*limited)(void *ctx, const char *detail);
+    /* Whether a new connection would show another password than this one. May be NULL. */
+    bool (*has_new_password)(void *ctx);
 };
 
 #define LSC_LEAD_AUTO UINT64_MAX

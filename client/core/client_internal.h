@@ -256,6 +256,7 @@ struct lsc_grant {
     uint64_t token;
     uint64_t fence;
     bool unknown; /* adopted or joined, and it may have a lease of its own that we do not know, until an extend is answered */
+    bool verifying; /* a query of verify.c is under way */
     bool has_lease; /* of its own: */
     uint64_t lease_ttl_ms;
     struct cluster_time lease_deadline;
@@ -427,6 +428,8 @@ void lsc_route_failures(const struct lsc_core *core, char *ret_text, size_t size
  * must answer so. */
 const char *lsc_route_full_leader(const struct lsc_core *core);
 void lsc_route_served(struct lsc_core *core);
+/* Close the connection, and say hello to the same node again. */
+void lsc_route_reconnect(struct lsc_core *core, struct boot_time now);
 /* What came is no protocol: drop the connection. */
 void lsc_route_broken(struct lsc_core *core, struct boot_time now, const char *format, ...)
     __attribute__((format(printf, 3, 4)));

@@ -323,6 +323,10 @@ static void on_reply(struct lsc_core *core, struct boot_time now, const struct p
     case PROTO_NEXT_RETURNS:
         if (reply->status == PROTO_STATUS_STATE_FULL && outlasts_full_state(core, call)) {
             on_limit(core, now, call, reply);
+        } else if (reply->status == PROTO_STATUS_DENIED && core->output.has_new_password != NULL &&
+                   core->output.has_new_password(core->output.ctx)) {
+            lsc_call_again(core, call);
+            lsc_route_reconnect(core, now);
         } else if (says_gone(core, call, reply->status)) {
             lose_session(core, LOCKSTEP_LOST_ENDED);
         } else {

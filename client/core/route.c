@@ -362,8 +362,7 @@ void lsc_route_told(struct lsc_core *core, struct boot_time now, uint64_t leader
     }
 }
 
-/* The node closes the connection, because the client named the formation before the restore. */
-static void come_back(struct lsc_core *core, struct boot_time now)
+void lsc_route_reconnect(struct lsc_core *core, struct boot_time now)
 {
     core->output.close(core->output.ctx);
     leave(core, now);
@@ -383,7 +382,7 @@ void lsc_route_greeted(struct lsc_core *core, struct boot_time now, struct proto
     bool is_ours = core->cluster_id == hello.cluster_id;
     bool restored = is_ours && lsc_formation_follow(core, now, hello.formation_id, hello.replaced_formation_id);
     if (restored && hello.status == PROTO_STATUS_WRONG_CLUSTER) {
-        come_back(core, now);
+        lsc_route_reconnect(core, now); /* the hello named the formation before the restore */
     } else if (hello.status != PROTO_STATUS_OK) {
         (void)snprintf(why, sizeof(why), "%s: %.*s", proto_status_name(hello.status), (int)hello.detail.size,
                        (const char *)hello.detail.data);

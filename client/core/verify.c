@@ -44,13 +44,16 @@ static void begin(struct lsc_core *core, struct boot_time now, const struct prot
     if (call != NULL) { /* else it is asked the next time */
         call->verifies = true;
     }
+    if (grant != NULL) {
+        grant->verifying = call != NULL;
+    }
 }
 
 void lsc_verify_grant(struct lsc_core *core, struct boot_time now, struct lsc_grant *grant)
 {
     struct proto_request request = {.kind = PROTO_LOCK_GET,
                                     .body.lock_get.key = {(const uint8_t *)grant->key, (uint32_t)strlen(grant->key)}};
-    if (is_counted_on(core, grant)) {
+    if (!grant->verifying && is_counted_on(core, grant)) {
         begin(core, now, &request, grant);
     }
 }

@@ -158,6 +158,12 @@ void world_done(void *user, const struct lsc_outcome *outcome)
     assert_true((outcome->result == LOCKSTEP_OK) || outcome->hold == NULL);
 }
 
+static bool out_has_new_password(void *ctx)
+{
+    const struct world *world = ctx;
+    return world->has_new_password;
+}
+
 /* ---- the beginning and the end ---- */
 
 struct lsc_config world_config(void)
@@ -191,6 +197,7 @@ void world_init(struct world *world, const struct lsc_config *config)
         .hold_lost = out_hold_lost,
         .session_lost = out_session_lost,
         .limited = out_limited,
+        .has_new_password = out_has_new_password,
     };
     world->core = lsc_core_create(config == NULL ? &standard : config, &output, world->now);
     assert_non_null(world->core);

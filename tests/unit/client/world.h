@@ -34,6 +34,7 @@ struct world {
     struct lsc_core *core;
     struct boot_time now;
     uint64_t random;
+    bool has_new_password;
     /* what the core did */
     unsigned connection; /* the number of the last attempt */
     bool connecting;
