@@ -172,7 +172,8 @@ struct fsm_session_view fsm_session_view(const struct fsm *fsm, uint64_t id, con
     if (session == NULL || !fsm_session_alive(fsm, session)) {
         return (struct fsm_session_view){0};
     }
-    return (struct fsm_session_view){session->id, session->ttl_ms, session->digest, session->identity};
+    return (struct fsm_session_view){session->id, session->ttl_ms, session->digest, session->identity,
+                                     session->grants_count};
 }
 
 static struct proto_identity_row row_of(const struct fsm_identity *identity, uint64_t time_ms)

@@ -6,7 +6,8 @@
  *   A3  A session can be used only by the identity that opened it, if it has one.
  *   A4  No rule is needed to keep or return what a session has, or to ask whether it still has it.
  *   A5  DENIED means that no copy of the request was executed or is under way here. A client would
- *       otherwise forget an acquire that holds a lock. */
+ *       otherwise forget an acquire that holds a lock.
+ *   A6  Without a rule or a live session, all callers together add few commands to the log. */
 #include <inttypes.h>
 #include <openssl/crypto.h>
 #include <stdio.h>
@@ -14,7 +15,7 @@
 #include "node/core/core_state.h"
 #include "protocol/assert.h"
 
-enum { UNDECIDED_RETRY_MS = 20 };
+enum { UNDECIDED_RETRY_MS = 20, UNPROVEN_WINDOW_MS = 100, UNPROVEN_PER_WINDOW_MAX = 100 };
 
 /* What the rules must say about the caller. */
 struct need {
@@ -66,6 +67,9 @@ static struct need need_of(const struct core *core, const struct request *reques
     case PROTO_SESSION_GET:
         return on_session(core, caller, body->session_get.session_id);
     case PROTO_REQUEST_GET:
+        if (caller->identity == NULL && caller->session_id != body->request_get.session_id) {
+            return on_all_keys(RULES_READ);
+        }
         return on_session(core, caller, body->request_get.session_id);
     case PROTO_SESSION_LIST:
         return on_all_keys(RULES_READ);
@@ -256,9 +260,17 @@ bool admission_authorise(struct core *core, struct request *request)
         request->keeps = request_keeps_or_returns(request) || operation->kind == PROTO_SESSION_OPEN;
     }
     struct need need = need_of(core, request);
-    if (!is_met(core, caller, &need, FSM_RULES_APPLIED) && !is_exempt(core, request, session.id)) {
+    bool has_rule = is_met(core, caller, &need, FSM_RULES_APPLIED);
+    if (!has_rule && !is_exempt(core, request, session.id)) {
         explain(request, &need, FSM_RULES_APPLIED, why);
         return deny(core, request, why);
+    }
+    if (!has_rule && session.id == 0 && operation->served_by == PROTO_LOG &&
+        !rate_window_take(&core->access.unproven, core->now.ms, UNPROVEN_WINDOW_MS, UNPROVEN_PER_WINDOW_MAX)) {
+        request_refuse(core, request, PROTO_STATUS_OVERLOADED,
+                       "the node has reached its limit of 1000 requests per second for sessions that it does not know",
+                       UNPROVEN_WINDOW_MS); /* A6 */
+        return false;
     }
     if (core->access.rules[FSM_RULES_OBSERVED].version != 0 && !is_exempt(core, request, session.id)) {
         observe(core, request, &need);

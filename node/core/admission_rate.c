@@ -3,10 +3,12 @@
  *   T1  rate-max counts the requests of all its connections to this node, with bursts of one
  *       second's worth. It does not count what keeps or returns a lock, or what is only repeated.
  *   T2  A session may be renewed ten times per TTL. The first renewal on a new connection always
- *       passes, and a rejected one follows one that passed less than a tenth of the TTL ago. */
+ *       passes, and a rejected one follows one that passed less than a tenth of the TTL ago.
+ *   T3  After a renewal, the connection may ask for each lock of the session without rate-max, and
+ *       for a few that it has lost. Otherwise a holder might never learn of a forced release. */
 #include "node/core/core_state.h"
 
-enum { RENEWALS_PER_TTL = 10, MS_NS = 1000 * 1000, SECOND_NS = 1000 * MS_NS };
+enum { RENEWALS_PER_TTL = 10, LOST_LOCKS_MAX = 16, MS_NS = 1000 * 1000, SECOND_NS = 1000 * MS_NS };
 
 static uint64_t later(uint64_t left, uint64_t right)
 {
@@ -74,16 +76,24 @@ bool admission_rate(struct core *core, struct request *request)
 {
     enum proto_kind kind = request->message.kind;
     char why[PROTO_DETAIL_BYTES_MAX];
+    struct caller *caller = &request->connection->caller;
     /* session.get comes before each use of a handle. */
-    if (request->connection->caller.identity == NULL || kind == PROTO_PING || kind == PROTO_SESSION_GET) {
+    if (caller->identity == NULL || kind == PROTO_PING || kind == PROTO_SESSION_GET) {
         return true;
     }
     if (request->keeps) {
         bool renews = kind == PROTO_SESSION_RENEW || kind == PROTO_SESSION_OPEN;
         uint64_t wait_ms = renews ? renewal_wait_ms(core, request) : 0;
+        if (renews && wait_ms == 0) {
+            caller->free_reads = fsm_session_view(core->fsm, caller->session_id, NULL).grants_count + LOST_LOCKS_MAX;
+        }
         return wait_ms == 0 ||
                reject(core, request, "the session has reached its limit of 10 renewals per TTL: renew less often",
                       wait_ms);
+    }
+    if (kind == PROTO_LOCK_GET && caller->free_reads > 0) { /* T3 */
+        caller->free_reads--;
+        return true;
     }
     uint64_t wait_ms = rate_wait_ms(core, request, FSM_RULES_APPLIED, why);
     if (wait_ms > 0) {

@@ -6,6 +6,7 @@
 #ifndef LOCKSTEP_NODE_CORE_CALLER_H
 #define LOCKSTEP_NODE_CORE_CALLER_H
 
+#include "node/base/rate_window.h"
 #include "protocol/access/password.h"
 #include "raft_fsm/access_state.h"
 
@@ -19,6 +20,7 @@ struct caller {
     bool administrator;
     bool monitors;
     uint64_t session_id; /* the last live session whose secret it has shown */
+    uint64_t free_reads; /* admission_rate T3 */
 
     bool resolved; /* W2: the rest is as of `version` */
     uint64_t version;
@@ -43,6 +45,7 @@ struct core_rules {
 struct core_access {
     uint64_t version; /* of the state machine, when `rules` were made */
     struct core_rules rules[FSM_RULES_SLOTS];
+    struct rate_window unproven; /* admission_authorise A6 */
     uint64_t undecided;        /* authorised commands that are not applied yet, */
     uint64_t undecided_before; /* and those of them from before the last change */
 };

@@ -100,6 +100,10 @@ static void rate_story(struct users *u)
     EXPECT(&u->first, u->first.last, OK);
     EXPECT(&u->first, opening(TTL_MS), OK);
     EXPECT(&u->first, renewing(0), OK);
+    for (unsigned i = 0; i < 1 + 16; i++) { /* it verifies its locks */
+        EXPECT(&u->first, reading("a"), OK);
+    }
+    EXPECT(&u->first, reading("a"), OVERLOADED);
     EXPECT(&u->first, releasing("a", token), OK);
     harness_turn(u->admin->h, 250);
     EXPECT(&u->third, reading("a"), OK);
@@ -134,10 +138,27 @@ static void each_quota_holds(void **state)
     for_each_identity("", renewals_story);
 }
 
+static void invented_sessions_cannot_fill_the_log(void **state)
+{
+    struct user *admin = *state;
+    struct user holder = user_with_session(admin->h, NULL, "");
+    apply_rules(admin, "[web]\nidentity = uri:web\nlock = *\n");
+    struct user stranger = user_connect(admin->h, NULL, "");
+    stranger.session_id = holder.session_id + 100;
+    for (unsigned i = 0; i < 100; i++) {
+        EXPECT(&stranger, renewing(0), SESSION_EXPIRED);
+    }
+    EXPECT(&stranger, renewing(0), OVERLOADED);
+    EXPECT(&holder, renewing(0), OK);
+    struct proto_request question = {.kind = PROTO_REQUEST_GET, .body.request_get = {holder.session_id, 1}};
+    EXPECT(&stranger, question, DENIED);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(each_quota_holds),
+        ACCESS_TEST(invented_sessions_cannot_fill_the_log),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
