@@ -2,6 +2,7 @@
 #include <string.h>
 
 #include "node/metrics/metrics.h"
+#include "protocol/assert.h"
 
 enum type { TYPE_COUNTER, TYPE_GAUGE, TYPE_HISTOGRAM };
 
@@ -67,7 +68,6 @@ static const char *label_value(const struct metrics *metrics, enum label label, 
 {
     static const char *const modes[] = {"exclusive", "shared", "permits"};
     static const char *const ends[] = {"released", "expired", "killed", "forced"};
-    static const char *const files[] = {"tls-certificate", "tls-ca"};
     switch (label) {
     case LABEL_NONE:
         break;
@@ -80,11 +80,12 @@ static const char *label_value(const struct metrics *metrics, enum label label, 
         return i == 0 ? "other" : operation != NULL ? operation->name : NULL;
     }
     case LABEL_MODE:
+        LOCKSTEP_ASSERT(i < sizeof(modes) / sizeof(modes[0]));
         return modes[i];
     case LABEL_GRANT_END:
-        return ends[i];
     case LABEL_SESSION_END:
-        return i == PROTO_END_RELEASED ? "closed" : ends[i];
+        LOCKSTEP_ASSERT(i < sizeof(ends) / sizeof(ends[0]));
+        return label == LABEL_SESSION_END && i == PROTO_END_RELEASED ? "closed" : ends[i];
     case LABEL_STATUS: {
         bool refuses = i != PROTO_STATUS_OK && i != PROTO_STATUS_QUEUED;
         return refuses && proto_status_find(i) != NULL ? proto_status_name(i) : NULL;
@@ -92,7 +93,10 @@ static const char *label_value(const struct metrics *metrics, enum label label, 
     case LABEL_IDENTITY:
         return i < metrics->identities_count ? metrics->identities[i] : NULL;
     case LABEL_FILE:
-        return metrics->has_certificates ? files[i] : NULL;
+        if (!metrics->has_certificates) {
+            return NULL;
+        }
+        return i == METRICS_FILE_CA ? "tls-ca" : "tls-certificate";
     }
     return "";
 }

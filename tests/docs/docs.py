@@ -8,6 +8,7 @@ The checks, all of them if none is named:
   links      relative links lead to files, and their anchors to headings
   tables     the tables between "generated" and "end" in docs/settings.md, docs/messages.md and docs/limits.md match the
              code, and the last one has all limits
+  alerts     each alert links to its paragraph, and deploy/monitoring uses metrics that exist
   events     docs/messages.md lists all log events, and no others
   messages   the code has the messages that docs/messages.md explains
   options    each --option that a page shows exists in the --help of the program that the line names
@@ -26,6 +27,7 @@ import sys
 import tempfile
 
 import limits_table
+import metrics_page
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 SETTINGS = ROOT / "docs" / "settings.md"
@@ -118,6 +120,7 @@ def generated(checker):
     settings = checker.run("lockstepd", "--print", "table")
     return {
         SETTINGS: {"settings": settings},
+        metrics_page.PAGE: {"metrics": metrics_page.table()},
         LIMITS: {"limits": limits_table.limits_table(checker.compiler, settings)},
         MESSAGES: {"exits of lockstepd": checker.run("lockstepd", "--print", "exits"),
                    "exits of lockstep": exits_of_lockstep()},
@@ -198,7 +201,7 @@ def check_messages(checker):
 
 def helps(checker):
     """Program or subcommand -> its --help, as far as they are built."""
-    found = {"lockstepd": checker.run("lockstepd", "--help")}
+    found = {name: checker.run(name, "--help") for name in ("lockstepd", "lockstep-http")}
     for script in ("tests/run", "tests/bench/run", "tests/fuzz/run", "tests/mutants/run", "tests/torture/run",
                    "deploy/local-cluster", "deploy/install-deps", "deploy/quickstart", "deploy/try-in-debian"):
         found[script] = subprocess.run([str(ROOT / script), "--help"], capture_output=True, text=True, check=True).stdout
@@ -297,6 +300,7 @@ def check_files(checker):
 CHECKS = {
     "links": check_links,
     "tables": check_tables,
+    "alerts": metrics_page.check_alerts,
     "events": check_events,
     "messages": check_messages,
     "options": check_options,

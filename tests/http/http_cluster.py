@@ -69,6 +69,8 @@ class Node:
         return [int(pid) for pid in re.findall(r"http_started .*pid=(\d+)", self.log())]
 
     def get(self, path):
+        if self.process.poll() is not None:
+            self.test.fail(f"node {self.number} has ended:\n{self.log()}")
         return get(self.http_port, path)
 
     def becomes(self, path, status, text=""):
@@ -83,9 +85,11 @@ class Node:
 class ClusterTest(unittest.TestCase):
     """Ends the processes that it started, and removes their files."""
 
+    parent = None  # of the temporary directory
+
     def setUp(self):
         # pylint: disable-next=consider-using-with
-        self.directory = Path(self.enterContext(tempfile.TemporaryDirectory()))
+        self.directory = Path(self.enterContext(tempfile.TemporaryDirectory(dir=self.parent)))
         self.nodes = []
         self.environment = {name: value for name, value in os.environ.items()
                             if not name.startswith("LOCKSTEP")}
@@ -123,8 +127,7 @@ class ClusterTest(unittest.TestCase):
         return node
 
     def leader(self):
-        running = [node for node in self.nodes if node.process.poll() is None]
-        return until(lambda: [node for node in running if node.get("/leader")[0] == 200],
+        return until(lambda: [node for node in self.nodes if node.get("/leader")[0] == 200],
                      "a leader")[0]
 
     def lockstep(self, *arguments, code=0, environment=None):
