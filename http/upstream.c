@@ -21,6 +21,7 @@ enum {
     VERSION = 2, /* the first with node.metrics */
     READ_BYTES = 64 * 1024,
     HEARTBEAT_MS_MIN = 100,
+    TIMEOUT_STEP_MS = 100,
 };
 
 enum state { DOWN, RESOLVING, GREETING, IDLE, ASKING };
@@ -42,6 +43,7 @@ struct upstream {
     struct stream *stream;
     uv_timer_t heartbeat;
     uv_timer_t timeout;
+    unsigned waited_ms;
     uint64_t request_id;
     struct proto_buffer input, output, scratch;
     struct proto_rows rows;
@@ -123,11 +125,15 @@ static void disconnect(struct upstream *upstream, const char *why)
     publish_failure(upstream, why);
 }
 
-/* U2 */
+/* U2. It counts in steps, so that a stall of this process does not make the node look dead. */
 static void on_timeout(uv_timer_t *timer)
 {
     static const char why[] = "it did not answer within 2 s";
     struct upstream *upstream = timer->data;
+    upstream->waited_ms += TIMEOUT_STEP_MS;
+    if (upstream->waited_ms < UPSTREAM_TIMEOUT_MS) {
+        return;
+    }
     if (upstream->options.fd >= 0 || upstream->state == RESOLVING) {
         publish_failure(upstream, why);
     } else {
@@ -369,7 +375,8 @@ void upstream_report(struct http_request *request, upstream_report_cb respond)
         return;
     }
     if (TAILQ_EMPTY(&upstream->waiters)) {
-        (void)uv_timer_start(&upstream->timeout, on_timeout, UPSTREAM_TIMEOUT_MS, 0);
+        upstream->waited_ms = 0;
+        (void)uv_timer_start(&upstream->timeout, on_timeout, TIMEOUT_STEP_MS, TIMEOUT_STEP_MS);
     }
     struct waiter *waiter = malloc(sizeof(*waiter));
     LOCKSTEP_ASSERT(waiter != NULL);

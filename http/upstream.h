@@ -4,7 +4,7 @@
  * Invariants
  *  U1  At most one question is under way, and its result serves all requests for `fresh_ms`. So the
  *      node's work does not depend on the number of HTTP requests.
- *  U2  A request waits for the node for at most UPSTREAM_TIMEOUT_MS. */
+ *  U2  A request waits for the node for at most UPSTREAM_TIMEOUT_MS while this process runs. */
 #ifndef LOCKSTEP_HTTP_UPSTREAM_H
 #define LOCKSTEP_HTTP_UPSTREAM_H
 
