@@ -1,4 +1,5 @@
-/* The places that a node keeps for other nodes, and their addresses (replica_members.c). */
+/* The places that a node keeps for other nodes: their addresses, their order, and whose answers
+ * count there. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -118,6 +119,118 @@ static void a_node_that_the_majority_needs_is_not_moved(void **state)
     cluster_free(cluster);
 }
 
+/* The leader is cut off, so the removal stays in its log alone. */
+static struct replica *remove_in_vain(struct cluster *cluster, unsigned leader, unsigned node)
+{
+    struct replica *replica = cluster->nodes[leader].replica;
+    struct replica_member_change removal = {.kind = REPLICA_REMOVE, .node_id = node + 1};
+    cluster_isolate(cluster, leader, true);
+    (void)replica_change_members(replica, (struct local_time){cluster->now_ms}, &removal);
+    assert_null(replica_newest_server(replica, node + 1));
+    return replica;
+}
+
+/* replica_members B3. The cluster ends the test if a node ends. */
+static void a_removal_that_is_not_committed_ends_nobody(void **state)
+{
+    (void)state;
+    struct cluster *cluster = cluster_formed(cluster_options_of(5, 5, seed));
+    cluster_crash(cluster, 0);
+    cluster_replace(cluster, 4); /* so that the leader has applied a later configuration */
+    let_lead(cluster, 1);
+    cluster_converge(cluster);
+    (void)remove_in_vain(cluster, 1, 0);
+    cluster_isolate(cluster, 0, true);
+    cluster_cut(cluster, 0, 1, false);
+    cluster_cut(cluster, 1, 0, false);
+    cluster_sure_start(cluster, 0);
+    cluster_run(cluster, 3000);
+    cluster_command(cluster, 10);
+    cluster_isolate(cluster, 0, false);
+    cluster_isolate(cluster, 1, false);
+    cluster_converge(cluster);
+    assert_int_equal(cluster_status(cluster, 1).members_count, 5);
+    cluster_free(cluster);
+}
+
+/* replica_read D5 */
+static void a_removed_member_proves_no_read(void **state)
+{
+    (void)state;
+    struct cluster *cluster = cluster_formed(cluster_options(5, seed));
+    let_lead(cluster, 0);
+    cluster_converge(cluster);
+    assert_true(cluster_read_at(cluster, 0));
+    replica_flush(cluster->nodes[0].replica);
+    struct replica *leader = remove_in_vain(cluster, 0, 1);
+    struct wire_read yes = {.term = leader->term, .nonce = leader->reads.nonce_last, .yes = true};
+    for (uint64_t node_id = 2; node_id <= 4; node_id++) {
+        assert_int_equal(cluster->nodes[0].reads_answered, 0);
+        replica_read_answered(leader, replica_peer_find(leader, node_id), &yes);
+        replica_flush(leader);
+    }
+    assert_int_equal(cluster->nodes[0].reads_answered, 1);
+    cluster_free(cluster);
+}
+
+/* Runs the change that has begun. @return in how many steps a member came, went or got a vote. */
+static unsigned count_single_steps(struct cluster *cluster, const struct replica *leader)
+{
+    unsigned steps = 0;
+    for (unsigned ms = 0; ms < 10000 && !cluster_is_replaced(cluster); ms++) {
+        struct replica_server before[WIRE_SERVERS_MAX];
+        unsigned count = leader->servers_count, kept = 0, touched = 0;
+        memcpy(before, leader->servers, sizeof before);
+        cluster_run(cluster, 1);
+        for (unsigned i = 0; i < count; i++) {
+            const struct replica_server *now = replica_server_find(leader, before[i].raft_id);
+            touched += now == NULL || now->role != before[i].role;
+            assert_true(now == NULL || now == &leader->servers[kept]);
+            kept += now != NULL;
+        }
+        touched += leader->servers_count - kept;
+        assert_in_range(touched, 0, 1);
+        steps += touched;
+    }
+    assert_true(cluster_is_replaced(cluster));
+    return steps;
+}
+
+/* replica_replace P3. Raft keeps the progress of its followers by position. */
+static void a_change_touches_one_member_and_keeps_the_order(void **state)
+{
+    (void)state;
+    struct cluster_story story = cluster_story(cluster_options(3, seed));
+    struct cluster *cluster = story.cluster;
+    const struct replica *leader = cluster->nodes[story.leader].replica;
+    cluster->delay_min = cluster->delay_max; /* no two steps in one millisecond */
+    cluster_crash(cluster, story.lost);
+    cluster_lose(cluster, story.lost);
+    cluster_sure_start(cluster, story.lost);
+    assert_int_equal(count_single_steps(cluster, leader), 3);
+    cluster_change_begin(cluster, REPLICA_MOVE, story.other);
+    cluster->replacement.client_address[0] = 'm';
+    assert_int_equal(count_single_steps(cluster, leader), 0);
+    cluster_free(cluster);
+}
+
+/* replica_watch.c. The follower seems to answer, but acknowledges nothing. */
+static void a_leader_hands_over_if_a_follower_is_stuck(void **state)
+{
+    (void)state;
+    struct cluster_story story = cluster_story(cluster_options(3, seed));
+    struct cluster *cluster = story.cluster;
+    struct replica *leader = cluster->nodes[story.leader].replica;
+    cluster->nodes[story.lost].stalled_until_ms = UINT64_MAX;
+    cluster_command(cluster, 10);
+    for (unsigned ms = 0; ms < REPLICA_STUCK_MS + 3000; ms += 100) {
+        replica_peer_find(leader, story.lost + 1)->heard_ms = cluster->now_ms;
+        cluster_run(cluster, 100);
+    }
+    assert_int_equal(cluster_sure_leader(cluster), story.other);
+    cluster_free(cluster);
+}
+
 int main(void)
 {
     seed = cluster_seed();
@@ -127,6 +240,10 @@ int main(void)
         cmocka_unit_test(a_node_that_missed_a_move_follows_the_moved_leader),
         cmocka_unit_test(a_new_node_reads_a_former_address_of_its_leader),
         cmocka_unit_test(a_node_that_the_majority_needs_is_not_moved),
+        cmocka_unit_test(a_removal_that_is_not_committed_ends_nobody),
+        cmocka_unit_test(a_removed_member_proves_no_read),
+        cmocka_unit_test(a_change_touches_one_member_and_keeps_the_order),
+        cmocka_unit_test(a_leader_hands_over_if_a_follower_is_stuck),
         cmocka_unit_test(a_stream_outlives_the_place_of_its_sender),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
