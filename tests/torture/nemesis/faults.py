@@ -328,6 +328,22 @@ class ClockJump(Fault):
         self.write("stop-clock-jump")
 
 
+# ---- members ----
+
+class MemberChange(Fault):
+    """The administrator completes it after the changes before it, even if the storm is over by then."""
+
+    def begin(self):
+        self.world.administrator.order(self.name.removeprefix("member-"), lambda: self.some_nodes(1)[0])
+
+    def end(self):
+        pass
+
+
+for change in ("replace", "add", "remove", "move"):
+    fault(f"member-{change}")(type(change, (MemberChange,), {}))
+
+
 # ---- clients ----
 
 @fault("client-crash")

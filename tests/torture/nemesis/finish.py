@@ -119,7 +119,7 @@ def stop_nodes(world):
 
 def look_at_logs(world):
     """What a sanitizer or an assertion says and the exit code did not."""
-    for process in world.nodes + world.loads:
+    for process in {*world.nodes, *world.loads, world.administrator.spare, world.administrator}:
         line = process.process.reported()
         if line is not None:
             world.violation(f"{process.name} reported: {line}", process.process.tail())
@@ -195,7 +195,7 @@ def table(world, storm, counts, seconds):
         known = "  ".join(f"{kind} {counts.get((kind, f), 0)}" for kind in ("ok", "fail", "info"))
         rows.append(f"  {f:<10} {known}")
     rows.append("faults: " + (", ".join(f"{name} {number}" for name, number in sorted(storm.drawn.items())) or "none"))
-    events = ("node-ended", "kill", "terminate", "crash", "pause")
+    events = ("node-ended", "kill", "terminate", "crash", "pause", "members-changed")
     rows.append("events: " + ", ".join(f"{name} {world.history.counts.get(name, 0)}" for name in events))
     rows.append(f"violations: {sum(world.violations.values())}")
     rows += [f"  {what}" + (f" ({number} times)" if number > 1 else "") for what, number in world.violations.items()]

@@ -41,9 +41,9 @@ class Network:
         run("ip", "-n", name, "-batch", "-", text=f"addr add {address}/24 dev eth0\nlink set eth0 up\nlink set lo up\n")
         self.hosts[name] = address
 
-    def endpoints(self, name):
-        """(for the nodes, for the clients)"""
-        return f"{self.hosts[name]}:{PEER_PORT}", f"{self.hosts[name]}:{CLIENT_PORT}"
+    def endpoints(self, name, moved=False):
+        """(for the nodes, for the clients); each host has a second pair, for a node that has moved."""
+        return f"{self.hosts[name]}:{PEER_PORT + moved}", f"{self.hosts[name]}:{CLIENT_PORT + moved}"
 
     def inside(self, name):
         """What goes before a command that is to run on this host; the process keeps its pid."""
@@ -79,13 +79,13 @@ class Loopback:
     def __init__(self):
         self.ports = {}
         # Below the range that the kernel hands out for connections.
-        self.free = iter(random.SystemRandom().sample(range(20000, 32000), 64))
+        self.free = iter(random.SystemRandom().sample(range(20000, 32000), 128))
 
     def add_host(self, name):
-        self.ports[name] = (next(self.free), next(self.free))
+        self.ports[name] = [(next(self.free), next(self.free)) for _ in range(2)]
 
-    def endpoints(self, name):
-        peer, client = self.ports[name]
+    def endpoints(self, name, moved=False):
+        peer, client = self.ports[name][moved]
         return f"127.0.0.1:{peer}", f"127.0.0.1:{client}"
 
     def inside(self, _name):

@@ -9,7 +9,7 @@ from nemesis.disk import Disk
 from nemesis.process import Process, describe, sanitizer_library
 
 # node/base/node_exits.h
-OK, DATA_DIR, REPLICA = 0, 4, 8
+OK, DATA_DIR, NO_MEMBER, REPLICA = 0, 4, 6, 8
 RESTART_HELPS = {1, 3, 5, 8}
 # With a disk that fails: a write failed while it ran, or already when it looked at its directory.
 DISK_FAULT_EXITS = {DATA_DIR, REPLICA}
@@ -56,6 +56,9 @@ class Node:
         self.process = Process(world.loop, world.network, self.name, os.path.join(self.home, "log"))
         self.sanitizer = sanitizer_library(world.lockstepd)
         self.held = set()
+        self.moved = False
+        self.leaves = False # its removal has begun
+        self.retired = False # by the administrator: it stays down, also after the heal
         self.sent = set()
         self.disk_suspect = False
         self.starting = None
@@ -66,19 +69,23 @@ class Node:
 
     # ---- starting ----
 
+    def member(self, moved):
+        """As in the setting peers."""
+        return f"{self.number}={'/'.join(self.world.network.endpoints(self.name, moved))}"
+
     def arguments(self):
-        peer, client = self.world.network.endpoints(self.name)
+        peer, client = self.world.network.endpoints(self.name, self.moved)
         values = dict(self.world.settings)
         values["node-id"] = self.number
         values["data-dir"] = os.path.join(self.disk.directory, "data")
         values["listen"] = client
         values["peer-listen"] = peer
-        values["peers"] = self.world.peers
+        values["peers"] = ",".join(node.member(node.moved) for node in self.world.nodes)
         return [self.world.lockstepd] + [f"--{name}={value}" for name, value in values.items()]
 
     def start(self):
         self.starting = None
-        if self.process.runs() or self.held or self.broken or self.world.ending:
+        if self.process.runs() or self.held or self.retired or self.broken or self.world.ending:
             return
         self.sent = set()
         # What the last process made of a faulty disk, this one finds; that explains nothing but its start.
@@ -128,7 +135,9 @@ class Node:
             self.overdue.cancel()
             self.overdue = None
         self.world.history.write("node-ended", node=self.number, code=code)
-        if not self.explained(code):
+        if self.leaves and code == NO_MEMBER:
+            self.retired = True
+        elif not self.explained(code):
             self.broken = code not in RESTART_HELPS and code >= 0
             self.world.violation(f"node {self.number} {describe(code)}", self.process.tail())
         if self.world.ending or self.held or self.broken:

@@ -5,6 +5,7 @@ import random
 import shutil
 
 from nemesis import clock
+from nemesis.administrator import Administrator
 from nemesis.clients import Load
 from nemesis.history import History
 from nemesis.loop import Loop
@@ -39,9 +40,8 @@ class World:
         self.ending = False
         self.nodes = [Node(self, number) for number in range(1, arguments.nodes + 1)]
         self.loads = [Load(self, number) for number in range(1, arguments.processes + 1)]
-        ends = {node.number: self.network.endpoints(node.name) for node in self.nodes}
-        self.peers = ",".join(f"{number}={peer}/{client}" for number, (peer, client) in ends.items())
-        self.endpoints = ",".join(client for _, client in ends.values())
+        self.endpoints = ",".join(self.network.endpoints(node.name)[1] for node in self.nodes)
+        self.administrator = Administrator(self, os.path.join(arguments.bin, "lockstep"))
 
     def has(self, fault):
         return fault in self.fault_names
