@@ -1,9 +1,10 @@
 #!/usr/bin/env python3
 """Errors and latency of W1 while the members change, as a ratio to the normal latency.
 
-A change is repeated without a pause for all of the measured time, so calm periods do not improve
-the percentiles. The normal value is measured on the same cluster just before. The table shows the
-medians of the rounds, and the worst ratio. The exit code is 1 if a client saw an error.
+Each round measures the normal p99, and then one change: from the kill or start of a node to the end
+of the last command. Calm time after the change must not improve the result. So if the change takes
+half of the measured time, the p99.5 of that time counts as its p99. The table shows the medians of
+the rounds, and the worst ratio. The exit code is 1 if a client saw an error.
 """
 
 import argparse
@@ -14,8 +15,9 @@ import statistics
 import subprocess
 import sys
 import threading
+import time
 from collections.abc import Callable
-from concurrent.futures import Future, ThreadPoolExecutor
+from concurrent.futures import ThreadPoolExecutor
 from typing import Any
 
 sys.dont_write_bytecode = True
@@ -73,47 +75,54 @@ CASES: dict[str, tuple[int, Callable[[Cluster], None]]] = {
 }
 
 
-def during(cluster: Cluster, arguments: argparse.Namespace,
-           change: Callable[[Cluster], None]) -> Record:
-    begun, over = threading.Event(), threading.Event()
+def percentile_ms(record: Record, share_above: float) -> float:
+    left = share_above * record["acquire_us"]["n"]
+    for microseconds, count in reversed(record["acquire_histogram"]):
+        left -= count
+        if left < 0:
+            return float(microseconds) / 1000
+    raise Failed("no lock was granted")
 
-    def repeat() -> int:
-        """Returns how many changes were complete in the measured time."""
-        count = 0
+
+def during(cluster: Cluster, arguments: argparse.Namespace, change: Callable[[Cluster], None],
+           seconds: float) -> Record:
+    begun = threading.Event()
+
+    def timed() -> float:
         begun.wait()
-        while not over.is_set():
-            change(cluster)
-            count += not over.is_set()
-        return count
+        begin = time.monotonic()
+        change(cluster)
+        return time.monotonic() - begin
 
     with ThreadPoolExecutor(1) as pool:
-        changes: Future[int] = pool.submit(repeat)
+        took = pool.submit(timed)
         try:
-            record: Record = measure(copy.copy(cluster), arguments, "w1", CLIENTS, begun.set)
+            record = measure(copy.copy(cluster), arguments, "w1", CLIENTS, begun.set, seconds=seconds)
         finally:
-            over.set()
             begun.set()
-        if changes.result() == 0:
-            raise Failed("no change was complete in the measured time: raise --seconds")
-        return {**record, "changes": changes.result()}
+        return {**record, "change_s": took.result()}
 
 
 def run_case(arguments: argparse.Namespace, name: str) -> int:
     """Prints a row. Returns the number of errors."""
     size, change = CASES[name]
-    normal, changing = [], []
+    seconds, errors = arguments.seconds, 0
+    rounds: list[tuple[float, ...]] = []
     with Cluster(arguments) as cluster:
         resize(cluster, size)
-        for _ in range(arguments.rounds):
-            normal.append(measure(cluster, arguments, "w1", CLIENTS))
-            changing.append(during(cluster, arguments, change))
-    before, after = ([one["acquire_us"]["p99"] / 1000 for one in run] for run in (normal, changing))
-    ratios = [b / a for a, b in zip(before, after)]
-    errors: int = sum(one["errors"] + one["sessions_lost"] for one in normal + changing)
-    print(f"| {name} | {sum(one['changes'] for one in changing)} | {errors} "
-          f"| {statistics.median(before):.1f} | {statistics.median(after):.1f} "
-          f"| {statistics.median(ratios):.2f} | {max(ratios):.2f} "
-          f"| {max(one['acquire_us']['max'] for one in changing) / 1000:.0f} |", flush=True)
+        while len(rounds) < arguments.rounds:
+            normal = measure(cluster, arguments, "w1", CLIENTS)
+            changing = during(cluster, arguments, change, seconds)
+            errors += sum(one["errors"] + one["sessions_lost"] for one in (normal, changing))
+            took = changing["change_s"]
+            if took > seconds:  # its end was not measured
+                seconds = 1.5 * took
+                continue
+            before = percentile_ms(normal, 0.01)
+            after = percentile_ms(changing, 0.01 * took / seconds)
+            rounds.append((took, before, after, changing["acquire_us"]["max"] / 1000, after / before))
+    medians = " | ".join(f"{statistics.median(column):.1f}" for column in zip(*rounds))
+    print(f"| {name} | {errors} | {medians} | {max(one[-1] for one in rounds):.1f} |", flush=True)
     return errors
 
 
@@ -122,14 +131,14 @@ def main() -> int:
     add = parser.add_argument
     add("--case", choices=CASES, action="append", help="who is replaced, or the sizes; default: all")
     add("--bin", default=os.path.join(ROOT, "build", "release", "bin"), help="of a release build")
-    add("--seconds", type=float, default=6, help="of each measurement; default: 6")
-    add("--rounds", type=int, default=3, help="default: 3")
+    add("--seconds", type=float, default=2, help="of a measurement, at least; default: 2")
+    add("--rounds", type=int, default=5, help="default: 5")
     add("--data-root", default="/var/tmp", help="a directory on a real disk; default: /var/tmp")
     parser.set_defaults(warmup=0.5, locks=1, window=1, connections=0, processes=1, seed=1)
     arguments = parser.parse_args()
     if arguments.rounds < 1 or arguments.seconds <= 0:
         parser.error("--rounds and --seconds must be greater than 0")
-    print("| case | changes | errors | normal p99, ms | p99, ms | ratio | worst ratio | max, ms |")
+    print("| case | errors | takes, s | normal p99, ms | p99, ms | max, ms | ratio | worst |")
     print("| --- " * 8 + "|")
     try:
         return int(sum(run_case(arguments, name) for name in arguments.case or CASES) > 0)
