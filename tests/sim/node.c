@@ -121,8 +121,7 @@ static struct replica_machine machine_of(struct sim_node *node)
         machine_restore_exchange,
         node->inner.restore_free,
         levels_formation_id,
-        NULL, /* no formation is replaced here */
-        NULL,
+        NULL, NULL, /* no formation is replaced here, and no digest is sent */
     };
 }
 
