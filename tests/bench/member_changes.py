@@ -57,7 +57,8 @@ def replace(cluster: Cluster, leads: bool) -> None:
 def resize(cluster: Cluster, *sizes: int) -> None:
     for size in sizes:
         while len(cluster.nodes) < size:
-            node = Node(len(cluster.nodes) + 1, *free_ports(2))
+            ports = free_ports(2)
+            node = Node(len(cluster.nodes) + 1, ports[0], ports[1])
             cluster.nodes = [*cluster.nodes, node]  # a measurement keeps the old list
             cluster.boot(node)
             command(cluster, "add", f"{node.number}={node.peer_address}/{node.address}")
@@ -97,7 +98,8 @@ def during(cluster: Cluster, arguments: argparse.Namespace, change: Callable[[Cl
     with ThreadPoolExecutor(1) as pool:
         took = pool.submit(timed)
         try:
-            record = measure(copy.copy(cluster), arguments, "w1", CLIENTS, begun.set, seconds=seconds)
+            record = measure(copy.copy(cluster), arguments, "w1", CLIENTS, begun.set,
+                             seconds=seconds)
         finally:
             begun.set()
         return {**record, "change_s": took.result()}
@@ -120,7 +122,8 @@ def run_case(arguments: argparse.Namespace, name: str) -> int:
                 continue
             before = percentile_ms(normal, 0.01)
             after = percentile_ms(changing, 0.01 * took / seconds)
-            rounds.append((took, before, after, changing["acquire_us"]["max"] / 1000, after / before))
+            longest = changing["acquire_us"]["max"] / 1000
+            rounds.append((took, before, after, longest, after / before))
     medians = " | ".join(f"{statistics.median(column):.1f}" for column in zip(*rounds))
     print(f"| {name} | {errors} | {medians} | {max(one[-1] for one in rounds):.1f} |", flush=True)
     return errors
@@ -129,7 +132,7 @@ def run_case(arguments: argparse.Namespace, name: str) -> int:
 def main() -> int:
     parser = argparse.ArgumentParser(description=__doc__)
     add = parser.add_argument
-    add("--case", choices=CASES, action="append", help="who is replaced, or the sizes; default: all")
+    add("--case", choices=CASES, action="append", help="a replaced node, or sizes; default: all")
     add("--bin", default=os.path.join(ROOT, "build", "release", "bin"), help="of a release build")
     add("--seconds", type=float, default=2, help="of a measurement, at least; default: 2")
     add("--rounds", type=int, default=5, help="default: 5")

@@ -9,8 +9,8 @@ from collections import deque
 from collections.abc import Callable, Generator
 from typing import Any
 
-from nemesis.nodes import Node
-from nemesis.process import Process, describe
+from nemesis.nodes import Node  # pylint: disable=import-error
+from nemesis.process import Process, describe  # pylint: disable=import-error
 
 Steps = Generator[None, None, None]
 
@@ -84,7 +84,8 @@ class Administrator:
         """Returns whether `lockstep cluster WORDS` succeeded."""
         codes: list[int] = []
         endpoints = ",".join(self.world.network.endpoints(node.name, node.moved)[1]
-                             for node in self.world.nodes if not node.leaves or words[0] == "remove")
+                             for node in self.world.nodes
+                             if not node.leaves or words[0] == "remove")
         self.process.spawn([self.program, "-e", endpoints, "cluster", *words], {}, (), codes.append)
         while not codes:
             yield
