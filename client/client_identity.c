@@ -159,6 +159,9 @@ int client_identity_open(const char *directory, bool may_be_stale,
 {
     char message[TLS_MESSAGE_BYTES];
     bool was_read = false;
+    if (strstr(directory, "-----BEGIN") != NULL) { /* other messages would show the key */
+        return result_set(LOCKSTEP_INVALID, "identity: this is PEM text; name a directory instead");
+    }
     (void)pthread_once(&once, watch_forks);
     struct client_identity *identity = watches_forks ? find_or_add(directory, &was_read) : NULL;
     if (identity == NULL) {

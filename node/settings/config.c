@@ -164,7 +164,9 @@ bool config_set(struct config *config, enum config_key key, const char *value, s
     bool ok = value_parse(config, key, ini_value_unquote(text), why);
     free(copy);
     if (!ok) {
-        config_error(errors, "%s: \"%.200s\" %s; allowed: %s", what, value, why,
+        /* A long value may be the key instead of its path. */
+        const char *shown = key == CONFIG_KEY_tls_key && strlen(value) >= 32 ? "…" : value;
+        config_error(errors, "%s: \"%.200s\" %s; allowed: %s", what, shown, why,
                      config_key_allowed(key, allowed));
         config->refused[key] = true;
         return false;
