@@ -52,6 +52,7 @@ static int remove_files(void **state)
     (void)unlink(user_file); /* not every test has all three */
     (void)unlink(system_file);
     (void)unlink(local_file);
+    (void)unsetenv("LOCKSTEP_IDENTITY");
     (void)unsetenv("LOCKSTEP_ENDPOINTS");
     return 0;
 }
@@ -185,6 +186,34 @@ static void a_client_without_endpoints_uses_the_configured_ones(void **state)
     lockstep_client_free(client);
 }
 
+static void assert_identity(const char *named, const char *base, const char *rest)
+{
+    char path[2 * PATH_BYTES];
+    free(found.text);
+    endpoints_identity(named, system_file, false, &found);
+    (void)snprintf(path, sizeof path, "%s%s", base, rest);
+    assert_non_null(found.text);
+    assert_string_equal(found.text, path);
+}
+
+static void the_identity_is_found_apart_from_the_endpoints(void **state)
+{
+    (void)state;
+    assert_identity(NULL, "", "");
+    write_file(system_file, "endpoints = a:1,\n  identity:2\n  identity = /system\n");
+    assert_found("a:1,identity:2", system_file);
+    write_file(user_file, "endpoint = wrong:1\n");
+    assert_identity(NULL, "", "/system");
+    write_file(user_file, "identity = ~/mine\n");
+    assert_identity(NULL, home, "/mine");
+    write_file(user_file, "identity = mine\n");
+    assert_identity(NULL, folders[1], "/mine");
+    (void)setenv("LOCKSTEP_IDENTITY", "/variable", 1);
+    assert_identity(NULL, "", "/variable");
+    assert_identity("/named", "", "/named");
+    assert_identity("", "", "");
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -193,6 +222,7 @@ int main(void)
         cmocka_unit_test_teardown(a_program_does_not_take_a_cluster_that_nobody_chose, remove_files),
         cmocka_unit_test_teardown(a_client_without_endpoints_uses_the_configured_ones, remove_files),
         cmocka_unit_test_teardown(a_mistake_in_a_file_is_told_and_not_passed_over, remove_files),
+        cmocka_unit_test_teardown(the_identity_is_found_apart_from_the_endpoints, remove_files),
         cmocka_unit_test_teardown(the_home_of_another_user_is_skipped, remove_files),
     };
     return cmocka_run_group_tests(tests, create_home, remove_home);
