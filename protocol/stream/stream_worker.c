@@ -5,6 +5,8 @@
 #include <pthread.h>
 #include <signal.h>
 #include <stdlib.h>
+#include <sys/eventfd.h>
+#include <unistd.h>
 
 #include "protocol/stream/stream_internal.h"
 
@@ -18,7 +20,9 @@ TAILQ_HEAD(job_list, stream_job);
 
 struct stream_worker {
     pthread_t thread;
-    uv_async_t wake_loop;
+    /* Not a uv_async_t: with libuv 1.44, the loop spins until a preempted sender runs again. */
+    int wake_fd;
+    uv_poll_t wake_loop;
     pthread_mutex_t mutex; /* for all below */
     pthread_cond_t wake_thread;
     struct job_list queues[QUEUES_COUNT];
@@ -70,7 +74,7 @@ static void *work(void *argument)
             (void)pthread_mutex_lock(&worker->mutex);
             TAILQ_INSERT_TAIL(&worker->done, job, entry);
             (void)pthread_mutex_unlock(&worker->mutex);
-            (void)uv_async_send(&worker->wake_loop);
+            (void)eventfd_write(worker->wake_fd, 1);
             (void)pthread_mutex_lock(&worker->mutex);
         } else if (jobs == 0) {
             (void)pthread_cond_wait(&worker->wake_thread, &worker->mutex);
@@ -87,9 +91,8 @@ static void *work(void *argument)
     return NULL;
 }
 
-static void return_jobs(uv_async_t *handle)
+static void return_jobs(struct stream_worker *worker)
 {
-    struct stream_worker *worker = handle->data;
     (void)pthread_mutex_lock(&worker->mutex);
     struct stream_job *job = TAILQ_FIRST(&worker->done);
     TAILQ_INIT(&worker->done);
@@ -99,6 +102,16 @@ static void return_jobs(uv_async_t *handle)
         stream_handshake_resume(job->stream);
         job = next;
     }
+}
+
+static void on_wake(uv_poll_t *handle, int status, int events)
+{
+    struct stream_worker *worker = handle->data;
+    eventfd_t count = 0;
+    (void)status;
+    (void)events;
+    (void)eventfd_read(worker->wake_fd, &count);
+    return_jobs(worker);
 }
 
 void stream_worker_submit(struct stream_worker *worker, struct stream_job *job)
@@ -130,7 +143,8 @@ static void on_closed(uv_handle_t *handle)
     for (unsigned i = 0; i < QUEUES_COUNT; i++) {
         TAILQ_CONCAT(&worker->done, &worker->queues[i], entry);
     }
-    return_jobs(&worker->wake_loop);
+    return_jobs(worker);
+    (void)close(worker->wake_fd);
     (void)pthread_cond_destroy(&worker->wake_thread);
     (void)pthread_mutex_destroy(&worker->mutex);
     free(worker);
@@ -141,11 +155,17 @@ struct stream_worker *stream_worker_create(uv_loop_t *loop)
     sigset_t all;
     sigset_t before;
     struct stream_worker *worker = calloc(1, sizeof *worker);
-    if (worker == NULL || uv_async_init(loop, &worker->wake_loop, return_jobs) != 0) {
+    int fd = worker == NULL ? -1 : eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
+    if (fd < 0 || uv_poll_init(loop, &worker->wake_loop, fd) != 0) {
+        if (fd >= 0) {
+            (void)close(fd);
+        }
         free(worker);
         return NULL;
     }
     worker->wake_loop.data = worker;
+    worker->wake_fd = fd;
+    (void)uv_poll_start(&worker->wake_loop, UV_READABLE, on_wake); /* nobody else watches `fd` */
     (void)pthread_mutex_init(&worker->mutex, NULL);
     (void)pthread_cond_init(&worker->wake_thread, NULL);
     for (unsigned i = 0; i < QUEUES_COUNT; i++) {
