@@ -12,7 +12,7 @@
 #include "protocol/stream/node_uri.h"
 #include "protocol/stream/stream.h"
 
-enum { USER_TIMEOUT_MS_MIN = 100 };
+enum { USER_TIMEOUT_MS_MIN = 100, HANDSHAKES_AT_ONCE = 16 };
 /* What a link adds to driver.fruitless, and from where on a name's addresses are doubted. */
 enum { FRUITLESS_UNHEARD = 2, FRUITLESS_UNLED = 1, FRUITLESS_DOUBT = 2 };
 
@@ -291,6 +291,18 @@ static void link_open(struct driver *driver)
 
 /* ---- on behalf of the core ---- */
 
+/* Thousands of clients may share a loop, and reconnect together. If all began their handshakes at once, the loop would compute
+ * for seconds: every attempt would time out, and no session would be renewed. So only a few begin until the loop has read its
+ * clock again, which it does around each poll. */
+static bool may_begin_handshake(const uv_loop_t *loop)
+{
+    static _Thread_local uint64_t counted_at;
+    static _Thread_local unsigned begun;
+    begun = uv_now(loop) == counted_at ? begun + 1 : 1;
+    counted_at = uv_now(loop);
+    return begun <= HANDSHAKES_AT_ONCE;
+}
+
 /* Carrying out may fail at once, which the core hears within, and then wants something else. */
 void link_carry_out(struct driver *driver)
 {
@@ -298,6 +310,9 @@ void link_carry_out(struct driver *driver)
         if (driver->drop_wanted) {
             driver->drop_wanted = false;
             link_drop(driver);
+        } else if (driver->connect_wanted && driver->identity != NULL && !may_begin_handshake(driver->loop)) {
+            lsc_core_connect_delayed(driver->core, driver_now(driver));
+            break; /* driver_turn() comes back after the next poll */
         } else if (driver->connect_wanted) {
             driver->connect_wanted = false;
             LOCKSTEP_ASSERT(driver->link == NULL);

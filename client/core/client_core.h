@@ -86,6 +86,8 @@ void lsc_core_received(struct lsc_core *core, struct boot_time now, const void *
 void lsc_core_disconnected(struct lsc_core *core, struct boot_time now, const char *why);
 /* The same if a retry cannot help. Calls end with `result` when this has happened at all endpoints. */
 void lsc_core_rejected(struct lsc_core *core, struct boot_time now, int result, const char *why);
+/* The attempt to connect has not begun yet, so its timeout starts again. */
+void lsc_core_connect_delayed(struct lsc_core *core, struct boot_time now);
 /* The cluster that a node must belong to; 0: any. */
 uint64_t lsc_core_cluster_id(const struct lsc_core *core);
 

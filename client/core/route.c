@@ -303,6 +303,23 @@ void lsc_route_moved(struct lsc_core *core, struct boot_time now, uint64_t leade
 
 /* ---- reaching a node ---- */
 
+static struct boot_time connect_due(const struct lsc_core *core, struct boot_time now)
+{
+    uint64_t wait_ms = core->config.connect_timeout_ms;
+    uint64_t sixth_ms = lsc_session_ttl_ms(core) / 6;
+    if (core->session.state == SESSION_OPEN && wait_ms > sixth_ms) {
+        wait_ms = sixth_ms;
+    }
+    return boot_after(now, wait_ms);
+}
+
+void lsc_core_connect_delayed(struct lsc_core *core, struct boot_time now)
+{
+    if (core->route.state == ROUTE_CONNECTING) {
+        core->route.due = connect_due(core, now);
+    }
+}
+
 static void start(struct lsc_core *core, struct boot_time now)
 {
     struct route *route = &core->route;
@@ -311,13 +328,8 @@ static void start(struct lsc_core *core, struct boot_time now)
         route->next = (unsigned)(lsc_random(core) % route->configured_count);
         route->target = route->addresses[route->next];
     }
-    uint64_t wait_ms = core->config.connect_timeout_ms;
-    uint64_t sixth_ms = lsc_session_ttl_ms(core) / 6;
-    if (core->session.state == SESSION_OPEN && wait_ms > sixth_ms) {
-        wait_ms = sixth_ms;
-    }
     route->state = ROUTE_CONNECTING;
-    route->due = boot_after(now, wait_ms);
+    route->due = connect_due(core, now);
     core->output.connect(core->output.ctx, route->target);
 }
 

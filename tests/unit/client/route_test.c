@@ -36,6 +36,17 @@ static void every_endpoint_is_named_when_none_answers(void **state)
                                      "n2:2: connection refused, n3:3: connection refused");
 }
 
+static void the_connect_timeout_begins_with_a_delayed_attempt(void **state)
+{
+    (void)state;
+    uint64_t timeout_ms = world_config().connect_timeout_ms;
+    begin_acquire();
+    world_await_connect(&world);
+    world_pass(&world, timeout_ms - 1);
+    lsc_core_connect_delayed(world.core, world.now);
+    assert_int_equal(lsc_core_deadline(world.core).ms, world.now.ms + timeout_ms);
+}
+
 static void a_hint_in_the_greeting_is_followed_at_once(void **state)
 {
     (void)state;
@@ -511,6 +522,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         RULE(nothing_is_connected_before_something_is_asked),
         RULE(every_endpoint_is_named_when_none_answers),
+        RULE(the_connect_timeout_begins_with_a_delayed_attempt),
         RULE(a_hint_in_the_greeting_is_followed_at_once),
         RULE(hints_are_followed_however_many_there_were),
         RULE(a_node_that_knows_no_leader_is_left_for_the_next_after_a_while),
