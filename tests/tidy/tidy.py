@@ -281,7 +281,7 @@ def whitespace(source):
     for number, line in enumerate(source.lines, start=1):
         if line != line.rstrip():
             yield Violation(number, "whitespace", "white space at the end of the line")
-        if "\t" in line and source.is_program():
+        if "\t" in line and source.is_program() and not source.text.startswith("#!/usr/bin/make"):
             yield Violation(number, "whitespace", "a tab")
     if source.text and (not source.text.endswith("\n") or source.text.endswith("\n\n")):
         yield Violation(len(source.lines), "whitespace", "the file does not end with one line end")
