@@ -24,13 +24,26 @@ CREATE TABLE IF NOT EXISTS lockstep_fences (
 
 DROP PROCEDURE IF EXISTS lockstep_guard;
 
+-- A procedure keeps the mode in which it was created. In strict mode, a NULL fence is an error.
+SET @lockstep_sql_mode = @@sql_mode;
+SET sql_mode = 'STRICT_ALL_TABLES';
+
 DELIMITER //
 
 CREATE PROCEDURE lockstep_guard(lock_key VARBINARY(256), lock_fence BIGINT)
 MODIFIES SQL DATA
 BEGIN
-    DECLARE greatest_fence BIGINT;
     DECLARE error_text VARCHAR(128) CHARACTER SET utf8mb4;
+    DECLARE column_cannot_be_null CONDITION FOR 1048;
+    DECLARE CONTINUE HANDLER FOR column_cannot_be_null
+    BEGIN
+        DECLARE greatest_fence BIGINT DEFAULT 0;
+        -- FOR UPDATE reads the newest value, and not the snapshot of this transaction.
+        SELECT fence INTO greatest_fence FROM lockstep_fences WHERE `key` = lock_key FOR UPDATE;
+        -- MySQL allows 128 characters.
+        SET error_text = CONCAT('stale fence ', lock_fence, ': a later holder of "',
+                                LEFT(lock_key, 40), '" has fence ', greatest_fence);
+    END;
 
     IF lock_key IS NULL OR lock_key = '' THEN
         SET error_text = 'lockstep_guard: the key is missing';
@@ -40,16 +53,10 @@ BEGIN
     /*M! ELSEIF @@autocommit AND NOT @@in_transaction THEN
         SET error_text = 'lockstep_guard: call START TRANSACTION first'; */
     ELSE
-        -- This locks the row, also if it does not change it.
+        -- This locks the row, also if it does not change it. A stale fence makes it fail, and the
+        -- handler above runs. So a valid fence costs only one statement.
         INSERT INTO lockstep_fences (`key`, fence) VALUES (lock_key, lock_fence)
-            ON DUPLICATE KEY UPDATE fence = GREATEST(fence, lock_fence);
-        -- FOR UPDATE reads the newest value, and not the snapshot of this transaction.
-        SELECT fence INTO greatest_fence FROM lockstep_fences WHERE `key` = lock_key FOR UPDATE;
-        IF lock_fence < greatest_fence THEN
-            -- MySQL allows 128 characters.
-            SET error_text = CONCAT('stale fence ', lock_fence, ': a later holder of "',
-                                    LEFT(lock_key, 40), '" has fence ', greatest_fence);
-        END IF;
+            ON DUPLICATE KEY UPDATE fence = IF(fence <= lock_fence, lock_fence, NULL);
     END IF;
 
     IF error_text IS NOT NULL THEN
@@ -61,3 +68,5 @@ BEGIN
 END//
 
 DELIMITER ;
+
+SET sql_mode = @lockstep_sql_mode;

@@ -24,6 +24,7 @@ LANGUAGE plpgsql SET search_path FROM CURRENT AS $$
 #variable_conflict use_column
 DECLARE
     greatest_fence bigint;
+    unused text;
 BEGIN
     IF lockstep_guard.key IS NULL OR lockstep_guard.key = '' THEN
         RAISE EXCEPTION 'lockstep_guard: the key is missing'
@@ -54,8 +55,9 @@ BEGIN
         END IF;
     END IF;
 
-    -- For lockstep_require_guard(). It ends with the transaction.
-    PERFORM set_config('lockstep.guarded', 'yes', true);
+    -- For lockstep_require_guard(). It ends with the transaction. An assignment is faster than
+    -- PERFORM, which runs a query.
+    unused := set_config('lockstep.guarded', 'yes', true);
 END
 $$;
 

@@ -22,6 +22,8 @@ ANSWERS = [
     ("SET autocommit = 0; CALL lockstep_guard('b', 100); COMMIT", ""),
     ("START TRANSACTION; CALL lockstep_guard(REPEAT('k', 256), 34); COMMIT", ""),
     ("START TRANSACTION; CALL lockstep_guard(REPEAT('k', 256), 33)", 'kkkk" has fence 34'),
+    # The mode of the session does not matter.
+    ("SET sql_mode = ''; START TRANSACTION; CALL lockstep_guard('b', 99)", 'has fence 100'),
     # Programs that ignore the error, or do not begin a transaction.
     ("CREATE TABLE totals (total INT); INSERT INTO totals VALUES (1)", ""),
     ("START TRANSACTION; CALL lockstep_guard('b', 99); UPDATE totals SET total = 2", READ_ONLY),
@@ -44,13 +46,14 @@ class MariaDB(Storage):
     stories = ["guide", "answers", "open_transaction"]
     answers = ANSWERS
     mutants = {
-        "accepts every fence": ("IF lock_fence < greatest_fence THEN", "IF false THEN",
-                                "late_writes"),
+        "accepts every fence": ("IF(fence <= lock_fence,", "IF(true,", "late_writes"),
+        "keeps the greatest fence, but does not fail": (
+            "lock_fence, NULL);", "lock_fence, fence);", "late_writes"),
         "lets a program go on that ignores the error (G3)": (
             "        START TRANSACTION READ ONLY;\n", "", "late_writes"),
         "does not keep the lock on the fence (G2)": (
-            "IF lock_fence < greatest_fence THEN",
-            "COMMIT; START TRANSACTION; IF lock_fence < greatest_fence THEN", "open_transaction"),
+            "IF error_text IS NOT NULL THEN",
+            "COMMIT; START TRANSACTION; IF error_text IS NOT NULL THEN", "open_transaction"),
     }
     guard_call = "START TRANSACTION; CALL lockstep_guard('{key}', {fence});"
 
