@@ -4,12 +4,13 @@
 usage: guard_cost.py [TRANSACTIONS]
 
 Runs transactions with and without the guard in turns, each kind TRANSACTIONS times (1000), and
-prints their times and the ratio. The servers write to the disk below TMPDIR before they answer.
+prints their times and the ratios. The servers write to the disk below TMPDIR before they answer.
 The clients are those of the command line. Their time is part of the figures.
 """
 
 import hashlib
 import os
+import random
 import statistics
 import sys
 import time
@@ -19,16 +20,19 @@ sys.path.append(os.path.join(HERE, "../guards"))
 import storages  # pylint: disable=import-error,wrong-import-position
 from storage import ROOT, cluster  # pylint: disable=import-error,wrong-import-position
 
-# What precedes the write. In Redis, the guard runs the command that follows it.
+# In Redis, the guard runs the command that follows it.
 GUARDS = {
-    "postgresql": "SELECT lockstep_guard('a', 34);",
-    "mariadb": "CALL lockstep_guard('a', 34);",
-    "sqlite": "INSERT INTO lockstep_guard (key, fence) VALUES ('a', 34);",
-    "redis": "EVALSHA {sha1} 2 fence:{{a}} value:{{a}} 34",
+    "postgresql": "SELECT lockstep_guard('{key}', {fence})",
+    "mariadb": "CALL lockstep_guard('{key}', {fence})",
+    "sqlite": "INSERT INTO lockstep_guard (key, fence) VALUES ('{key}', {fence})",
+    "redis": "EVALSHA {sha1} 2 fence:{key} value {fence}",
 }
-SQL = "BEGIN; {guard} UPDATE items SET value = '{number}'; COMMIT; SELECT 'OK';"
-REDIS = "{guard} SET value:{{a}} {number}"
+# The client sends a message at each "//". This is replaced for all clients but that of MariaDB.
+SQL = "BEGIN{guard}// UPDATE items SET value = '{number}'// COMMIT// SELECT 'OK'//"
+REDIS = "{guard} SET value {number}"
 
+PLAIN = "no guard"
+SEED = 1  # of the order within a turn
 WARM_UP = 20  # transactions of each kind that do not count
 
 
@@ -42,17 +46,36 @@ def seconds(session, text):
     return time.perf_counter() - begin
 
 
-def measure(storage, guard, count):
-    """The times of transactions without and with a guard, in milliseconds."""
-    text = REDIS if storage.name == "redis" else SQL
-    times = [[], []]
+def transactions(name, sha1, turn):
+    """The text of each kind of transaction."""
+    same = GUARDS[name].format(key="a", fence=34, sha1=sha1)
+    new = GUARDS[name].format(key="b", fence=turn + 1, sha1=sha1)
+    text, send = (REDIS, "") if name == "redis" else (SQL, "// ")
+    guards = {PLAIN: "", "guard": send + same, "guard, new fence": send + new}
+    if name in ("postgresql", "mariadb"):
+        guards["guard, sent with BEGIN"] = f"; {same}"
+        guards["empty statement"] = "// SELECT ''"
+    # Another value each time, because some databases write nothing if nothing changes.
+    texts = {kind: text.format(guard=guard, number=turn * len(guards) + index)
+             for index, (kind, guard) in enumerate(guards.items())}
+    if name == "mariadb":
+        return texts
+    return {kind: text.replace(";", r"\;").replace("//", ";") for kind, text in texts.items()}
+
+
+def measure(storage, sha1, count):
+    """The times of each kind of transaction, in milliseconds."""
+    times = {kind: [] for kind in transactions(storage.name, sha1, 0)}
+    order = random.Random(SEED)
     with storage.session() as session:
-        for number in range(2 * (count + WARM_UP)):
-            # Another value each time, because some databases write nothing if nothing changes.
-            statements = text.format(guard=guard if number % 2 else "", number=number)
-            times[number % 2].append(1000 * seconds(session, statements))
+        if storage.name == "mariadb":
+            session.stdin.write("DELIMITER //\n")
+        for turn in range(count + WARM_UP):
+            texts = transactions(storage.name, sha1, turn)
+            for kind in order.sample(list(texts), len(texts)):
+                times[kind].append(1000 * seconds(session, texts[kind]))
         session.stdin.close()
-    return [found[WARM_UP:] for found in times]
+    return {kind: found[WARM_UP:] for kind, found in times.items()}
 
 
 def report(storage, count):
@@ -64,20 +87,20 @@ def report(storage, count):
         storage.install(script)
         storage.create(["a"])
         storage.claim("a", 34)  # Redis keeps the script from now on
-        guard = GUARDS[storage.name].format(sha1=hashlib.sha1(script.encode()).hexdigest())
-        plain, guarded = (statistics.quantiles(times, n=100)
-                          for times in measure(storage, guard, count))
+        times = measure(storage, hashlib.sha1(script.encode()).hexdigest(), count)
     finally:
         storage.stop()
-    for percentile in (50, 90, 99):
-        without, with_guard = plain[percentile - 1], guarded[percentile - 1]
-        print(f"| {storage.name} | {percentile} % | {without:.2f} ms | {with_guard:.2f} ms"
-              f" | {with_guard / without:.2f} |", flush=True)
+    plain = statistics.quantiles(times[PLAIN], n=100)
+    for kind, found in times.items():
+        cuts = statistics.quantiles(found, n=100)
+        cells = [f"{cuts[at - 1]:.2f} ms ({cuts[at - 1] / plain[at - 1]:.2f})"
+                 for at in (50, 90, 99)]
+        print(f"| {storage.name} | {kind} | {' | '.join(cells)} |", flush=True)
 
 
 def main():
     count = int(sys.argv[1]) if len(sys.argv) > 1 else 1000
-    print("| database | percentile | without | with the guard | ratio |")
+    print("| database | transaction | 50 % (ratio) | 90 % | 99 % |")
     print("| --- | --- | --- | --- | --- |")
 
     def test(directory):
