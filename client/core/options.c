@@ -223,11 +223,13 @@ int options_init(struct client_options *ret, const struct lockstep_options *opti
 {
     struct lockstep_options known;
     memset(ret, 0, sizeof(*ret));
-    if (options == NULL || options->size < offsetof(struct lockstep_options, owner)) {
+    if (options != NULL && options->size < offsetof(struct lockstep_options, owner)) {
         return result_set(LOCKSTEP_INVALID, "options: to be set up by lockstep_options_init()");
     }
     lockstep_options_init(&known);
-    memcpy(&known, options, options->size < sizeof(known) ? options->size : sizeof(known));
+    if (options != NULL) {
+        memcpy(&known, options, options->size < sizeof(known) ? options->size : sizeof(known));
+    }
     ret->config.cluster_id = known.cluster_id;
     ret->on_session_lost = known.on_session_lost;
     ret->on_session_lost_arg = known.on_session_lost_arg;

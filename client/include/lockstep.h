@@ -206,6 +206,7 @@ LOCKSTEP_EXPORT void lockstep_options_init_sized(struct lockstep_options *option
  * Create a client. Checks the options and starts the library's thread. It connects when the first operation needs it, so a
  * program can start before the cluster.
  *
+ * @param options  NULL: the defaults. This also holds for the other functions that create a client.
  * @return LOCKSTEP_OK: end `*ret_client` with lockstep_client_free() or lockstep_client_detach().
  *         LOCKSTEP_INVALID, LOCKSTEP_NO_MEMORY, LOCKSTEP_SYSTEM (no thread, or no descriptor that can be watched).
  * Does not block.

@@ -175,7 +175,10 @@ static void a_client_without_endpoints_uses_the_configured_ones(void **state)
     write_file(user_file, "endpoints = user:1\n");
     assert_int_equal(lockstep_client_create(&options, &client), LOCKSTEP_OK);
     lockstep_client_free(client);
+    assert_int_equal(lockstep_client_create(NULL, &client), LOCKSTEP_OK);
+    lockstep_client_free(client);
     write_file(user_file, "endpoints = user:0\n");
+    assert_int_equal(lockstep_client_create(NULL, &client), LOCKSTEP_INVALID);
     assert_int_equal(lockstep_client_create(&options, &client), LOCKSTEP_INVALID);
     assert_non_null(strstr(lockstep_error_message(), "\"user:0\" has port 0; the endpoints come from /tmp/"));
     write_file(user_file, "endpoint = user:1\n");
