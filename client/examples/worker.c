@@ -56,11 +56,9 @@ static void do_job(PGconn *database, struct lockstep_lock *lock, const char *id)
 
 int main(void)
 {
-    struct lockstep_options options;
     struct lockstep_client *client = NULL;
     PGconn *database = PQconnectdb("");
-    lockstep_options_init(&options);
-    if (PQstatus(database) != CONNECTION_OK || lockstep_client_create(&options, &client) != LOCKSTEP_OK) {
+    if (PQstatus(database) != CONNECTION_OK || lockstep_client_create(NULL, &client) != LOCKSTEP_OK) {
         fprintf(stderr, "%s%s\n", PQerrorMessage(database), lockstep_error_message());
         PQfinish(database);
         return EXIT_FAILURE;
@@ -73,8 +71,7 @@ int main(void)
         int result = lockstep_acquire(client, key, 0, &lock);
         if (result == LOCKSTEP_OK) {
             do_job(database, lock, PQgetvalue(jobs, row, 0));
-            (void)lockstep_lock_release(lock); /* if that fails, the lock ends with its lease */
-            lockstep_lock_free(lock);
+            lockstep_lock_free(lock); /* releases it, while the next job begins */
         } else if (result != LOCKSTEP_HELD) { /* HELD: another worker does this job */
             fprintf(stderr, "%s: %s\n", key, lockstep_error_message());
         }
