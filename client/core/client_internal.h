@@ -7,6 +7,7 @@
  *   reply_received.c      what a reply or an event changes
  *   call_send.c           which requests go out now
  *   route.c               which node to talk to
+ *   route_addresses.c     which addresses are known
  *   client_formation.c    which formation of the cluster that node has to belong to
  *   verify.c              whether grants still live
  *   call_due.c            what a caller is told when no answer comes
@@ -406,9 +407,14 @@ void lsc_acquires_abandon(struct lsc_core *core, struct boot_time now, bool last
 /* call_send.c */
 void lsc_calls_send(struct lsc_core *core, struct boot_time now);
 
-/* route.c */
+/* route_addresses.c */
 bool lsc_route_init(struct lsc_core *core);
 void lsc_route_done(struct lsc_core *core);
+/* The address as one of ours, or NULL if it is none. */
+const char *lsc_route_learn(struct route *route, struct proto_bytes address);
+void lsc_route_forget_failures(struct route *route);
+
+/* route.c */
 void lsc_route_settle(struct lsc_core *core, struct boot_time now);
 /* Whatever has come by now was heard: ask a silent node whether it lives, or give it up. */
 void lsc_route_judge_silence(struct lsc_core *core, struct boot_time now);

@@ -20,92 +20,9 @@
 #include <string.h>
 
 #include "client/core/backoff.h"
-#include "client/core/options.h"
 #include "client/core/client_internal.h"
 #include "protocol/encode.h"
 #include "protocol/frame.h"
-
-/* ---- addresses ---- */
-
-bool lsc_route_init(struct lsc_core *core)
-{
-    struct route *route = &core->route;
-    route->failure = LOCKSTEP_UNREACHABLE;
-    route->full_since = BOOT_NEVER;
-    for (unsigned i = 0; i < core->config.endpoints_count && i < ROUTE_ADDRESSES_MAX; i++) {
-        route->addresses[i] = strdup(core->config.endpoints[i]);
-        if (route->addresses[i] == NULL) {
-            return false;
-        }
-        route->addresses_count++;
-    }
-    route->configured_count = route->addresses_count;
-    core->config.endpoints = NULL; /* the caller's memory */
-    return true;
-}
-
-static void forget_failures(struct route *route)
-{
-    route->full = 0;
-    route->full_since = BOOT_NEVER;
-    for (unsigned i = 0; i < route->addresses_count; i++) {
-        free(route->failures[i]);
-        route->failures[i] = NULL;
-    }
-}
-
-void lsc_route_done(struct lsc_core *core)
-{
-    forget_failures(&core->route);
-    for (unsigned i = 0; i < core->route.addresses_count; i++) {
-        free(core->route.addresses[i]);
-    }
-}
-
-/* A place for another address; if there is none, that of the hint which was learned longest ago. Nodes that get new addresses
- * all the time must not use up the places. */
-static unsigned room_for(struct route *route)
-{
-    if (route->addresses_count < ROUTE_ADDRESSES_MAX) {
-        return route->addresses_count++;
-    }
-    unsigned at = 0;
-    do {
-        at = route->configured_count + route->replaced_count % (ROUTE_ADDRESSES_MAX - route->configured_count);
-        route->replaced_count++;
-    } while (route->addresses[at] == route->target || route->addresses[at] == route->avoid);
-    return at;
-}
-
-/* The address as one of ours, or NULL if it is none. */
-static const char *learn(struct route *route, struct proto_bytes address)
-{
-    char text[PROTO_ADDRESS_BYTES_MAX + 1];
-    if (address.size == 0 || address.size > PROTO_ADDRESS_BYTES_MAX) {
-        return NULL;
-    }
-    memcpy(text, address.data, address.size);
-    text[address.size] = '\0';
-    if (strlen(text) != address.size || !address_valid(text)) {
-        return NULL;
-    }
-    for (unsigned i = 0; i < route->addresses_count; i++) {
-        if (strcmp(route->addresses[i], text) == 0) {
-            return route->addresses[i];
-        }
-    }
-    char *copy = strdup(text);
-    if (copy != NULL) {
-        unsigned at = room_for(route);
-        route->hinted = route->hinted == route->addresses[at] ? NULL : route->hinted;
-        route->full &= ~(UINT32_C(1) << at);
-        free(route->addresses[at]);
-        free(route->failures[at]);
-        route->addresses[at] = copy;
-        route->failures[at] = NULL;
-    }
-    return copy;
-}
 
 /* ---- leaving a node ---- */
 
@@ -266,7 +183,7 @@ void lsc_route_broken(struct lsc_core *core, struct boot_time now, const char *f
 static const char *worth_following(struct route *route, struct boot_time now, uint64_t leader_id, struct proto_bytes address)
 {
     bool elsewhere = leader_id != 0 && leader_id != route->node_id;
-    const char *hint = elsewhere ? learn(route, address) : NULL;
+    const char *hint = elsewhere ? lsc_route_learn(route, address) : NULL;
     route->hinted = hint;
     return is_avoided(route, now, hint) ? NULL : hint;
 }
@@ -423,7 +340,7 @@ void lsc_route_served(struct lsc_core *core)
 {
     struct route *route = &core->route;
     if (route->lost_at.ms != UINT64_MAX) {
-        forget_failures(route);
+        lsc_route_forget_failures(route);
     }
     route->attempt = 0;
     route->redirects = 0;
