@@ -2,9 +2,9 @@
  *
  *   client  ["LOCKSTEP", version_min, version_max, ...]
  *           The fields of later versions are optional, up to version_max. A client omits them while they are 0.
- *           The password follows those of version 2, and may be omitted by itself.
+ *           The password and the connection's number follow those of version 2, and may be omitted by themselves.
  *   node    ["LOCKSTEP", status, version, ...]
- *           Has the fields of `version`; those of version 1 if that is 0. */
+ *           Has the fields of `version`; those of version 1 if that is 0. The features follow unless they are 0. */
 #include <inttypes.h>
 #include <string.h>
 
@@ -68,21 +68,29 @@ static struct proto_bytes magic(void)
 
 void proto_encode_hello_request(struct proto_buffer *buffer, const struct proto_hello_request *hello)
 {
-    uint64_t version = hello->formation_id == 0 && hello->password.size == 0 ? PROTO_VERSION_MIN : hello->version_max;
-    bool has_password = version >= 2 && hello->password.size > 0;
-    pack_array(buffer, 1 + count_hello_request(version) + has_password);
+    bool has_number = hello->version_max >= 2 && hello->connection_number != 0;
+    bool has_password = has_number || (hello->version_max >= 2 && hello->password.size > 0);
+    uint64_t version = hello->formation_id == 0 && !has_password ? PROTO_VERSION_MIN : hello->version_max;
+    pack_array(buffer, 1 + count_hello_request(version) + has_password + has_number);
     pack_text(buffer, magic());
     pack_hello_request(buffer, version, hello);
     if (has_password) {
         pack_text(buffer, hello->password);
     }
+    if (has_number) {
+        pack_uint(buffer, hello->connection_number);
+    }
 }
 
 void proto_encode_hello_reply(struct proto_buffer *buffer, const struct proto_hello_reply *hello)
 {
-    pack_array(buffer, 1 + count_hello_reply(hello->version));
+    bool has_features = hello->version >= 2 && hello->features != 0;
+    pack_array(buffer, 1 + count_hello_reply(hello->version) + has_features);
     pack_text(buffer, magic());
     pack_hello_reply(buffer, hello->version, hello);
+    if (has_features) {
+        pack_uint(buffer, hello->features);
+    }
 }
 
 static bool take_magic(struct field_reader *reader, struct proto_error *error)
@@ -122,6 +130,9 @@ bool proto_decode_hello_request(struct proto_bytes body, struct proto_hello_requ
     if (field_next(&reader, reader.version >= 2 && reader.left > 0, "password")) {
         ret_hello->password = cursor_text(&reader.cursor);
     }
+    if (field_next(&reader, reader.version >= 2 && reader.left > 0, "connection_number")) {
+        ret_hello->connection_number = cursor_uint(&reader.cursor);
+    }
     if (!message_close(&reader, "hello", ret_error)) {
         return false;
     }
@@ -149,6 +160,9 @@ bool proto_decode_hello_reply(struct proto_bytes body, struct proto_hello_reply 
         return false;
     }
     take_hello_reply(&reader, ret_hello);
+    if (field_next(&reader, reader.version >= 2 && reader.left > 0, "features")) {
+        ret_hello->features = cursor_uint(&reader.cursor);
+    }
     if (!message_close(&reader, "hello", ret_error)) {
         return false;
     }

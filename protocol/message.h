@@ -340,6 +340,7 @@ struct proto_cluster_reply { /* cluster.status: the answering node's view */
     uint64_t formation_id;      /* 0: not known */
     uint64_t feature_level;     /* of the state; 0: not known */
     uint64_t feature_level_max; /* the highest that this node supports; 0: not known */
+    uint64_t relayed_count;     /* clients that this node relays to the leader */
 };
 struct proto_upgrade_reply { /* cluster.upgrade, version 2 */
     uint64_t level;          /* the new one */
@@ -445,16 +446,24 @@ struct proto_event {
 #define PROTO_MAGIC "LOCKSTEP"
 enum { PROTO_VERSION_MIN = 1, PROTO_VERSION_MAX = 2 };
 
-struct proto_hello_request { /* ["LOCKSTEP", version_min, version_max, cluster_id, agent, formation_id, password] */
+struct proto_hello_request { /* ["LOCKSTEP", version_min, version_max, cluster_id, agent, formation_id, password, ...] */
     uint64_t version_min;
     uint64_t version_max;
     uint64_t cluster_id; /* 0: any; else the node refuses if it is not its own */
     struct proto_bytes agent; /* for logs, 0..PROTO_OWNER_BYTES_MAX */
     uint64_t formation_id; /* version 2. 0: any; else the node answers WRONG_CLUSTER if it knows another */
     struct proto_bytes password; /* version 2. Empty: none; at most PROTO_PASSWORD_BYTES_MAX */
+    /* Version 2. The upper 32 bits are random and name the client; the lower ones count its connections. 0: it wants no
+     * `features`. */
+    uint64_t connection_number;
+};
+enum {
+    PROTO_FEATURE_RELAY = 1,       /* as a follower, the node relays requests to the leader */
+    PROTO_FEATURE_RELAY_READY = 2, /* it can do so now */
+    PROTO_FEATURE_PAIR = 4,        /* an acquire with session id 0 may follow session.open */
 };
 /* ["LOCKSTEP", status, version, cluster_id, node_id, leader_id, leader_address, heartbeat_ms, detail, formation_id,
- *  replaced_formation_id, members] */
+ *  replaced_formation_id, members, features] */
 struct proto_hello_reply {
     enum proto_status status; /* OK, UNSUPPORTED, WRONG_CLUSTER, OVERLOADED, MALFORMED: then the node closes */
     uint64_t version;         /* what both speak from here on; 0: none, or a refusal to a client of version 1 */
@@ -469,6 +478,7 @@ struct proto_hello_reply {
     uint64_t replaced_formation_id; /* the formation that this one continues after a restore; 0: none */
     struct proto_bytes members[PROTO_MEMBERS_MAX]; /* client addresses of all members, as far as known */
     uint32_t members_count;
+    uint64_t features; /* PROTO_FEATURE_ bits; omitted if 0 */
 };
 
 #endif

@@ -215,7 +215,8 @@ ROWS(member, struct proto_cluster_reply, members, members_count, members, PROTO_
     X(text, cluster_name, 2)    \
     X(uint, formation_id, 2)    \
     X(uint, feature_level, 2)   \
-    X(uint, feature_level_max, 2)
+    X(uint, feature_level_max, 2) \
+    X(uint, relayed_count, 2)
 FIELDS(cluster, struct proto_cluster_reply, CLUSTER)
 
 /* ---- events ---- */

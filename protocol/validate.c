@@ -332,7 +332,8 @@ bool validate_request(const struct proto_request *request, struct proto_error *e
         return error_set(error, PROTO_STATUS_INVALID, "id is 0; allowed are 1..%" PRIu64, UINT64_MAX);
     }
     if (proto_operation_find(request->kind)->sent_by == PROTO_SESSION) {
-        if (request->session_id == 0) {
+        /* An acquire may follow session.open at once; the node knows whether this connection may do that. */
+        if (request->session_id == 0 && request->kind != PROTO_LOCK_ACQUIRE) {
             return error_set(error, PROTO_STATUS_INVALID, "session_id is 0; allowed are 1..%" PRIu64,
                              UINT64_MAX);
         }

@@ -398,7 +398,8 @@ static void make_cluster(struct arbitrary *a, struct proto_cluster_reply *cluste
                                             .cluster_name = text_within(a, 0, 64),
                                             .formation_id = any(a),
                                             .feature_level = any(a),
-                                            .feature_level_max = any(a)};
+                                            .feature_level_max = any(a),
+                                            .relayed_count = any(a)};
     for (uint32_t i = 0; i < cluster->members_count; i++) {
         a->rows.members[i] =
             (struct proto_member){any(a), address_of(a), address_of(a), coin(a), coin(a), any(a), any(a),
@@ -539,6 +540,7 @@ static void make_hello_reply(struct arbitrary *a, struct proto_hello_reply *hell
         any(a),        address_of(a), any(a), text_within(a, 0, PROTO_DETAIL_BYTES_MAX), .formation_id = any(a),
         .replaced_formation_id = any(a)};
     hello->version = below(a, 4) == 0 ? hello->version : below(a, PROTO_VERSION_MAX + 1);
+    hello->features = positive(a);
     hello->members_count = (uint32_t)below(a, PROTO_MEMBERS_MAX + 1);
     for (uint32_t i = 0; i < hello->members_count; i++) {
         hello->members[i] = address_of(a);
@@ -558,6 +560,7 @@ void arbitrary_message(struct arbitrary *a, enum message_kind kind, struct messa
         ret_message->as.hello_request.cluster_id = any(a);
         ret_message->as.hello_request.agent = owner_of(a);
         ret_message->as.hello_request.formation_id = positive(a);
+        ret_message->as.hello_request.connection_number = positive(a);
         ret_message->as.hello_request.password = text_within(a, 1, PROTO_PASSWORD_BYTES_MAX);
         return;
     case MESSAGE_HELLO_REPLY:

@@ -161,11 +161,15 @@ static void render_hello_request(struct proto_buffer *text, const struct proto_h
     render_uint(text, "version_max", hello->version_max);
     render_uint(text, "cluster_id", hello->cluster_id);
     render_text(text, "agent", hello->agent);
-    if (hello->version_max >= 2 && (hello->formation_id != 0 || hello->password.size > 0)) {
+    bool has_password = hello->password.size > 0 || hello->connection_number != 0;
+    if (hello->version_max >= 2 && (hello->formation_id != 0 || has_password)) {
         render_uint(text, "formation_id", hello->formation_id);
     }
-    if (hello->version_max >= 2 && hello->password.size > 0) {
+    if (hello->version_max >= 2 && has_password) {
         render_text(text, "password", hello->password);
+    }
+    if (hello->version_max >= 2 && hello->connection_number != 0) {
+        render_uint(text, "connection_number", hello->connection_number);
     }
 }
 
@@ -191,6 +195,9 @@ static void render_hello_reply(struct proto_buffer *text, const struct proto_hel
         render_quoted(text, hello->members[i]);
     }
     render_string(text, "]");
+    if (hello->features != 0) {
+        render_uint(text, "features", hello->features);
+    }
 }
 
 void render_message(struct proto_buffer *text, const struct message *message)

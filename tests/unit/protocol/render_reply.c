@@ -173,6 +173,7 @@ static void render_cluster(struct proto_buffer *text, uint64_t version, const st
         render_uint(text, "formation_id", cluster->formation_id);
         render_uint(text, "feature_level", cluster->feature_level);
         render_uint(text, "feature_level_max", cluster->feature_level_max);
+        render_uint(text, "relayed_count", cluster->relayed_count);
     }
 }
 
