@@ -32,7 +32,7 @@ static uint64_t get(const uint8_t **at, size_t size)
 
 void peer_hello_encode(const struct peer_hello *hello, uint8_t *out)
 {
-    memcpy(out, "LSPEER", 6);
+    memcpy(out, hello->relays ? "LSRELY" : "LSPEER", 6);
     out += 6;
     put(&out, hello->protocol, 2);
     put(&out, hello->cluster_id, 8);
@@ -43,7 +43,8 @@ void peer_hello_encode(const struct peer_hello *hello, uint8_t *out)
 
 const char *peer_hello_decode(const uint8_t *data, enum link_protocol newest, struct peer_hello *ret_hello)
 {
-    if (memcmp(data, "LSPEER", 6) != 0) {
+    ret_hello->relays = memcmp(data, "LSRELY", 6) == 0;
+    if (!ret_hello->relays && memcmp(data, "LSPEER", 6) != 0) {
         return "it is not a lockstepd node: its data does not begin with LSPEER";
     }
     data += 6;
@@ -190,12 +191,17 @@ static void link_idle(uv_idle_t *idle)
     (void)idle; /* Its being active is what counts: the loop does not wait. */
 }
 
+void peer_link_wake(struct peer_link *link)
+{
+    (void)uv_idle_start(&link->idle, link_idle);
+}
+
 static bool link_send(struct link *seam, uint64_t peer_id, const struct link_part *parts, unsigned count)
 {
     struct peer_link *link = (struct peer_link *)seam;
     struct peer_out *out = peer_out_find(link, peer_id);
     if (out != NULL && !link->closing && peer_out_send(out, parts, count)) {
-        (void)uv_idle_start(&link->idle, link_idle);
+        peer_link_wake(link);
         return true;
     }
     for (unsigned i = 0; i < count; i++) {
@@ -258,6 +264,10 @@ void peer_link_flush(struct link *seam)
 {
     struct peer_link *link = (struct peer_link *)seam;
     struct peer_out *next;
+    /* First: the answer to a transfer must reach a relay before the leader changes. */
+    for (struct peer_in *in = link->ins; in != NULL; in = in->next) {
+        peer_relay_flush(in);
+    }
     for (struct peer_out *out = link->outs; out != NULL; out = next) {
         next = out->next;
         peer_out_turn(out);

@@ -23,6 +23,7 @@ static void in_closed(void *ctx)
         }
     }
     link->ins_count--;
+    peer_relay_ended(in);
     proto_buffer_done(&in->rest);
     free(in);
     peer_link_free_if_empty(link);
@@ -60,7 +61,7 @@ bool peer_in_is_open(const struct peer_link *link, uint64_t peer_id)
 static void in_time_limit(uv_timer_t *timer)
 {
     struct peer_in *in = timer->data;
-    if (!in->greeted) {
+    if (!in->greeted && !in->relay.outgoing) {
         peer_log_seldom(in->owner, LOGGER_WARNING, 0, "an incoming connection sent no hello message in time", "");
     }
     peer_in_close(in);
@@ -89,6 +90,9 @@ static const char *judge_hello(const struct peer_in *in, const struct peer_hello
     }
     if (!peer_is_certified(in->owner, in->stream, hello->node_id)) {
         return not_certified;
+    }
+    if (hello->relays && (peer_out_find(in->owner, hello->node_id) == NULL || in->owner->relay_callbacks.receive == NULL)) {
+        return no_member;
     }
     if (brings_notice(hello)) {
         return NULL;
@@ -119,6 +123,7 @@ static bool in_answer(struct peer_in *in, const struct peer_hello *theirs, uint8
         .node_id = in->owner->options.node_id,
         .expected_id = theirs->node_id,
         .verdict = verdict,
+        .relays = theirs->relays,
     };
     peer_hello_encode(&hello, bytes);
     return stream_write(in->stream, bytes, sizeof bytes) == 0;
@@ -158,6 +163,9 @@ static void log_refused(const struct peer_in *in, uint64_t node_id, const char *
 static bool in_hello(struct peer_in *in, const uint8_t *data)
 {
     struct peer_hello hello;
+    if (in->relay.outgoing) {
+        return peer_relay_answered(in, data);
+    }
     const char *why = peer_hello_decode(data, LINK_PROTOCOL_1, &hello);
     if (why != NULL) {
         peer_log_seldom(in->owner, LOGGER_WARNING, 0, why, "");
@@ -172,7 +180,11 @@ static bool in_hello(struct peer_in *in, const uint8_t *data)
         return false;
     }
     in->greeted = true;
-    in->peer_id = hello.node_id;
+    if (hello.relays) {
+        peer_relay_accepted(in, hello.node_id);
+    } else {
+        in->peer_id = hello.node_id;
+    }
     in->protocol = common_protocol(&hello);
     if (in->peer_id != 0) {
         close_others(in, false); /* P3 */
@@ -208,7 +220,7 @@ static void say_refused(struct peer_in *in)
 
 static size_t frame_bytes_max(const struct peer_in *in)
 {
-    return in->peer_id == 0 ? LINK_NOTICE_BYTES_MAX : LINK_FRAME_BYTES_MAX;
+    return in->peer_id == 0 && in->relay.number == 0 ? LINK_NOTICE_BYTES_MAX : LINK_FRAME_BYTES_MAX;
 }
 
 /* Take the hello, and deliver whole frames. @return bytes consumed; the stream may be closing afterwards. */
@@ -232,6 +244,11 @@ static size_t in_deliver(struct peer_in *in, const uint8_t *data, size_t size)
         }
         link->answer_size = 0;
         const uint8_t *frame = data + at + PEER_LENGTH_BYTES;
+        at += PEER_LENGTH_BYTES + length;
+        if (in->relay.number != 0) {
+            peer_relay_deliver(in, (struct proto_bytes){frame, length});
+            continue;
+        }
         bool taken = link->callbacks.receive(link->callbacks.ctx, in->peer_id, frame, length);
         if (!taken || in->peer_id == 0) {
             if (!in->taken && in->peer_id != 0 && peer_out_find(link, in->peer_id) == NULL) {
@@ -242,7 +259,6 @@ static size_t in_deliver(struct peer_in *in, const uint8_t *data, size_t size)
         } else if (!in->taken) {
             first_was_taken(in);
         }
-        at += PEER_LENGTH_BYTES + length;
     }
     return at;
 }
@@ -267,7 +283,10 @@ static void in_received(void *ctx, const uint8_t *data, size_t size)
 
 static void in_opened(void *ctx)
 {
-    (void)ctx; /* the other side speaks first */
+    struct peer_in *in = ctx;
+    if (in->relay.outgoing) { /* else the other side speaks first */
+        peer_relay_greet(in);
+    }
 }
 
 static void in_failed(void *ctx, int error, const char *why)
@@ -287,14 +306,14 @@ static void in_failed(void *ctx, int error, const char *why)
 
 /* ---- accepting ---- */
 
-static struct peer_in *in_create(struct peer_link *link)
+struct peer_in *peer_in_create(struct peer_link *link, enum stream_mode mode)
 {
     static const struct stream_events events = {
         .opened = in_opened, .received = in_received, .failed = in_failed, .closed = in_closed};
     struct peer_in *in = calloc(1, sizeof *in);
     LOCKSTEP_ASSERT(in != NULL);
     in->owner = link;
-    in->stream = peer_stream_create(link, STREAM_EITHER, &events, in);
+    in->stream = peer_stream_create(link, mode, &events, in);
     proto_buffer_init(&in->rest, PEER_LENGTH_BYTES + LINK_FRAME_BYTES_MAX + PEER_READ_BYTES + STREAM_RECORD_BYTES);
     int rv = uv_timer_init(link->loop, &in->timer);
     LOCKSTEP_ASSERT(rv == 0);
@@ -303,6 +322,7 @@ static struct peer_in *in_create(struct peer_link *link)
     in->next = link->ins;
     link->ins = in;
     link->ins_count++;
+    (void)uv_timer_start(&in->timer, in_time_limit, (uint64_t)2 * link->options.connect_timeout_ms, 0);
     return in;
 }
 
@@ -313,7 +333,7 @@ void peer_in_accept(uv_stream_t *listener, int status)
         peer_log_seldom(link, LOGGER_WARNING, 0, "cannot accept a connection", uv_strerror(status));
         return;
     }
-    struct peer_in *in = in_create(link);
+    struct peer_in *in = peer_in_create(link, STREAM_EITHER);
     int rv = stream_accept(in->stream, listener);
     if (rv != 0 || link->closing || link->ins_count > PEER_IN_MAX) {
         peer_log_seldom(link, LOGGER_WARNING, 0, "rejected an incoming connection",
@@ -322,5 +342,4 @@ void peer_in_accept(uv_stream_t *listener, int status)
         return;
     }
     peer_tune_in(in->stream);
-    (void)uv_timer_start(&in->timer, in_time_limit, (uint64_t)2 * link->options.connect_timeout_ms, 0);
 }

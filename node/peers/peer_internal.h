@@ -4,6 +4,7 @@
  *   peer_out.c  the streams we open: connect, hello, a bounded queue, gathered writes
  *   peer_in.c   the streams opened to us: accept, hello, whole frames out of one buffer
  *   peer_notice.c  notices to nodes that are no peers
+ *   peer_relay.c   streams for relayed clients
  *
  * A stream begins with a hello each way, then frames in the connecting side's direction only:
  *   hello   6 bytes "LSPEER", u16 protocol, u64 cluster id, u64 sender's node id, u64 node id it expects, u8 verdict
@@ -35,6 +36,7 @@
 
 #include "node/peers/peer.h"
 
+#include "node/peers/peer_relay.h"
 #include "protocol/assert.h"
 #include "protocol/buffer.h"
 
@@ -52,6 +54,7 @@ enum {
     PEER_LOG_MS = 30000,        /* one line per peer and reason in this time */
     PEER_LOG_SLOTS = 64,
     PEER_READ_BYTES = 256 * 1024,
+    PEER_RELAY_QUEUE_BYTES_MAX = 64 * 1024 * 1024,
     PEER_WRITE_BUFS = 512,
     PEER_WRITE_BYTES = 256 * 1024, /* at once; the stream copies what the socket does not take */
 };
@@ -63,6 +66,7 @@ struct peer_hello {
     uint16_t protocol;
     uint64_t cluster_id, node_id, expected_id;
     uint8_t verdict; /* of the accepting side; from the connecting side: the newest protocol that it speaks */
+    bool relays;     /* the stream's purpose */
 };
 
 /* A frame in an outgoing queue: its length and the copied parts lie behind `parts`. */
@@ -128,6 +132,12 @@ struct peer_in {
     enum link_protocol protocol;
     bool taken;       /* a frame of it was */
     struct proto_buffer rest; /* an unfinished hello or frame */
+    struct { /* of a relay stream, whose `peer_id` above stays 0 */
+        uint64_t number; /* 0: it is none */
+        uint64_t peer_id;
+        bool outgoing;
+        struct proto_buffer queue;
+    } relay;
 };
 
 struct peer_log_slot {
@@ -141,6 +151,8 @@ struct peer_link {
     uv_loop_t *loop;
     struct peer_options options;
     struct peer_callbacks callbacks;
+    struct peer_relay_callbacks relay_callbacks;
+    uint64_t last_relay;
     struct stream_group *streams;
     uv_tcp_t listener;
     uv_prepare_t prepare;
@@ -186,6 +198,8 @@ void peer_tune_in(const struct stream *stream);
 bool peer_address_split(const char *address, char *ret_host, size_t host_size, char *ret_port, size_t port_size);
 /* The address that an attempt tries: in the resolver's order, all around. */
 const struct addrinfo *peer_address_choose(const struct addrinfo *found, unsigned choice);
+/* Something is queued: the loop must not wait before it has written it. */
+void peer_link_wake(struct peer_link *link);
 /* After anything was freed: the end of the link, when it closes and nothing is left. */
 void peer_link_free_if_empty(struct peer_link *link);
 
@@ -201,7 +215,19 @@ bool peer_out_send(struct peer_out *out, const struct link_part *parts, unsigned
 /* ---- peer_notice.c ---- */
 void peer_notices_set(struct peer_link *link, const struct link_notice *notices, unsigned count);
 
+/* ---- peer_relay.c ---- */
+/* An outgoing stream is connected; its hello is answered. @return false if it was closed. */
+void peer_relay_greet(struct peer_in *in);
+bool peer_relay_answered(struct peer_in *in, const uint8_t *data);
+void peer_relay_accepted(struct peer_in *in, uint64_t peer_id);
+void peer_relay_deliver(struct peer_in *in, struct proto_bytes frame);
+/* These two take any stream. */
+void peer_relay_flush(struct peer_in *in);
+void peer_relay_ended(struct peer_in *in);
+
 /* ---- peer_in.c ---- */
+/* Its time for the hello begins. */
+struct peer_in *peer_in_create(struct peer_link *link, enum stream_mode mode);
 void peer_in_accept(uv_stream_t *listener, int status);
 void peer_in_close(struct peer_in *in);
 /* Whether a stream of this peer is open. */
