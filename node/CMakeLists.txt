@@ -7,7 +7,7 @@ if(LOCKSTEP_HAVE_SYSTEMD)
 endif()
 
 lockstep_library(lockstep_node
-    SOURCES certificates.c http_child.c loop.c node.c node_measure.c node_seams.c node_stop.c
+    SOURCES certificates.c http_child.c loop.c node.c node_measure.c node_relay.c node_seams.c node_stop.c
     PUBLIC_LINK lockstep_core lockstep_settings lockstep_replica lockstep_peers lockstep_sockets PkgConfig::uv
     PRIVATE_LINK ${notify_link})
 target_compile_definitions(lockstep_node PRIVATE "LOCKSTEP_VERSION=\"${PROJECT_VERSION}\"")

@@ -65,7 +65,7 @@ void node_die(struct node *node, enum node_exit code, const char *why)
 /* Raise the limit of open files to what the settings need. @return how many connections there is room for. */
 static unsigned connections_room(struct node *node)
 {
-    rlim_t wanted = (rlim_t)node->config->connections_max + OTHER_FILES;
+    rlim_t wanted = (rlim_t)core_connections_with_spare((unsigned)node->config->connections_max) + OTHER_FILES;
     struct rlimit limit;
     if (getrlimit(RLIMIT_NOFILE, &limit) != 0 || limit.rlim_cur >= wanted) {
         return (unsigned)node->config->connections_max;
@@ -76,6 +76,7 @@ static unsigned connections_room(struct node *node)
     }
     unsigned room = limit.rlim_cur / 2 > OTHER_FILES ? (unsigned)limit.rlim_cur - OTHER_FILES
                                                      : (unsigned)limit.rlim_cur / 2;
+    room -= room / 9; /* the spare ones */
     LOGGER_EVENT(node->logger, LOGGER_WARNING, "connections_limited", LOGGER_NUMBER("connections", room),
                  LOGGER_NUMBER("wanted", node->config->connections_max),
                  LOGGER_TEXT("why", "the limit of open files (ulimit -n, LimitNOFILE) is too low"));
@@ -163,8 +164,10 @@ static enum node_exit clients_open(struct node *node)
     LOCKSTEP_ASSERT(parsed);
     address.port = listener_port(node->listener);
     address_format(&address, node->client_address, sizeof(node->client_address));
+    node->connections_max = connections_room(node);
     const struct connections_options options = {
-        .count_max = connections_room(node),
+        .count_max = core_connections_with_spare(node->connections_max),
+        .spare_count = core_connections_with_spare(node->connections_max) - node->connections_max,
         .request_bytes_max = PROTO_REQUEST_BODY_BYTES_MAX,
         .queue_bytes_max = config->queue_bytes,
         .queue_total_bytes_max = config->queue_total_bytes,
@@ -207,6 +210,8 @@ static void core_open(struct node *node)
     options.digest_every_entries = (unsigned)config->digest_every;
     options.check_invariants = (enum core_check)config->check_invariants;
     options.tls = config->tls != CONFIG_TLS_OFF;
+    options.tls_required = config->tls == CONFIG_TLS_REQUIRE;
+    options.connections_max = node->connections_max;
     options.administrators = config->administrators.text;
     options.audit = (enum core_audit)config->audit;
     node->core = core_create(&options, &replica, &output);
@@ -352,11 +357,13 @@ static void serve(struct node *node)
         .turned = node_count_turn,
         .ctx = node,
     };
+    node_relay_open(node);
     loop_start(node->loop, &parts);
     announce(node);
     (void)uv_run(&node->uv,
                  UV_RUN_DEFAULT); /* what it returns says only that handles are left, and they are */
     loop_stop(node->loop);
+    core_relay_attach(node->core, NULL);
 }
 
 static void on_part_closed(void *ctx)

@@ -37,6 +37,7 @@ struct node {
     struct disk *disk;
     struct listener *listener; /* NULL once closed */
     struct connections *connections;
+    unsigned connections_max; /* the setting, or what the limit of open files allows */
     struct core *core;
     struct link *link;
     struct replica *replica; /* NULL before replica_open() returned: its callbacks may come earlier */
@@ -55,6 +56,8 @@ struct replica_callbacks node_replica_callbacks(struct node *node);
 struct peer_callbacks node_peer_callbacks(struct node *node);
 struct core_replica node_core_replica(struct node *node);
 struct core_output node_core_output(struct node *node);
+/* node_relay.c: after the core and the link were opened. */
+void node_relay_open(struct node *node);
 struct connections_handler node_connections_handler(struct node *node);
 
 /* node_measure.c; `ctx` is the node. */

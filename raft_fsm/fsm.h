@@ -51,6 +51,8 @@ bool fsm_is_pristine(const struct fsm *fsm);
 /* Cluster time of the state. */
 struct cluster_time fsm_time(const struct fsm *fsm);
 
+/* The id that the next new session gets. */
+uint64_t fsm_next_session_id(const struct fsm *fsm);
 /* The TTL of a session in milliseconds; 0 if there is none with this id. */
 uint64_t fsm_session_ttl(const struct fsm *fsm, uint64_t session_id);
 /* Whether an acquire that is neither reentrant nor asks once would only be queued, behind others (lock L1). */

@@ -278,6 +278,11 @@ static uint64_t query_identity_list(const struct fsm *fsm, const struct proto_re
 
 /* ---- */
 
+uint64_t fsm_next_session_id(const struct fsm *fsm)
+{
+    return fsm->next_session_id;
+}
+
 uint64_t fsm_session_ttl(const struct fsm *fsm, uint64_t session_id)
 {
     const struct session *session = fsm_session_find(fsm, session_id);

@@ -2,6 +2,7 @@
 lockstep_library(lockstep_core
     SOURCES
         counting.c node_metrics.c
+        admission_spare.c pairing.c relay.c relay_follower.c relay_leader.c relay_message.c
         core.c core_check.c core_connection.c core_log.c core_machine.c core_table.c
         admission.c admission_authenticate.c admission_limit.c admission_route.c admission_state.c
         admission_access.c admission_authorise.c admission_rate.c audit.c caller.c scheduler.c

@@ -39,9 +39,10 @@ static bool admission_validate(struct core *core, struct request *request)
         return true;
     }
     const char *wrong = NULL;
+    request->paired = message->session_id == 0 && message->kind == PROTO_LOCK_ACQUIRE && request->connection->number != 0;
     if (message->id == 0) {
         wrong = "the request id must be at least 1";
-    } else if (message->session_id == 0) {
+    } else if (message->session_id == 0 && !request->paired) {
         wrong = "the session id must be at least 1";
     } else if (message->ack_floor >= message->id) {
         wrong = "the acknowledged floor must be less than the request id";

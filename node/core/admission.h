@@ -42,4 +42,9 @@ bool admission_state(struct core *core, struct request *request);
 void admission_refuse_frame(struct core *core, struct core_connection *connection, struct proto_bytes body,
                             enum proto_status status, const char *detail);
 
+/* Whether only the leader answers it. */
+bool admission_needs_leader(const struct proto_request *message);
+/* Before all stages, for a spare connection. @return false if it has closed the connection. */
+bool admission_spare(struct core *core, struct core_connection *connection, struct proto_bytes body);
+
 #endif

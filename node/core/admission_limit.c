@@ -136,6 +136,10 @@ static bool may_wait(struct core *core, struct request *request)
         (!full_here && waits < options->waits_max) || fsm_request_is_known(core->fsm, message->session_id, message->id)) {
         return true;
     }
+    if (request->paired) {
+        pairing_reject(core, request); /* without its session, nobody can tell whether it would wait */
+        return false;
+    }
     if (waits < (uint64_t)options->waits_max + options->requests_max &&
         !fsm_acquire_would_wait(core->fsm, message->session_id, acquire)) {
         return true;

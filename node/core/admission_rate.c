@@ -20,7 +20,7 @@ static uint64_t renewal_wait_ms(struct core *core, const struct request *request
 {
     const struct core_connection *connection = request->connection;
     struct session_route *route = session_route_of(core, connection->caller.session_id);
-    if (route == NULL || route->connection->id < connection->id) {
+    if (route == NULL || core_connection_is_newer(connection, route->connection)) {
         return 0;
     }
     uint64_t ttl_ms = fsm_session_ttl(core->fsm, route->session_id);

@@ -3,7 +3,7 @@
 #include "node/core/admission.h"
 #include "node/core/core_state.h"
 
-static bool needs_leader(const struct proto_request *message)
+bool admission_needs_leader(const struct proto_request *message)
 {
     switch (proto_operation_find(message->kind)->served_by) {
     case PROTO_LOG:
@@ -18,12 +18,12 @@ static bool needs_leader(const struct proto_request *message)
 
 bool admission_route(struct core *core, struct request *request)
 {
-    if (core->serving && core->formation.refused && needs_leader(&request->message)) {
+    if (core->serving && core->formation.refused && admission_needs_leader(&request->message)) {
         request_refuse(core, request, PROTO_STATUS_OVERLOADED,
                        "the cluster cannot be formed: its wall clocks are wrong (see the log of the nodes)", 1000);
         return false;
     }
-    if (!needs_leader(&request->message) || (core->serving && !core->leaving)) {
+    if (!admission_needs_leader(&request->message) || (core->serving && !core->leaving)) {
         return true;
     }
     const char *detail = core->leaving ? "this node is shutting down" : "";

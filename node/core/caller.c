@@ -2,6 +2,7 @@
 #include "node/core/caller.h"
 
 #include <openssl/crypto.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -99,24 +100,33 @@ void core_connection_secured(struct core *core, uint64_t connection, const char 
     }
 }
 
-void core_connection_monitors(struct core *core, uint64_t connection)
+void caller_join_names(const struct caller *caller, char *ret_text, size_t size)
 {
-    struct core_connection *found = core_connection_find(core, connection);
-    LOCKSTEP_ASSERT(found != NULL);
-    found->caller.monitors = true;
+    size_t used = 0;
+    ret_text[0] = '\0';
+    for (const char *name = caller->names; name != NULL && *name != '\0'; name = next_name(name)) {
+        if (used + 1 + strlen(name) < size) {
+            used += (size_t)snprintf(ret_text + used, size - used, "%s%s", used > 0 ? " " : "", name);
+        }
+    }
+}
+
+void caller_take_hash(struct caller *caller, const struct password_hash *hash)
+{
+    LOCKSTEP_ASSERT(caller->names != NULL); /* W1 */
+    caller->password = PASSWORD_WRONG;
+    if (hash != NULL) {
+        caller->hash = malloc(sizeof *hash);
+        LOCKSTEP_ASSERT(caller->hash != NULL);
+        *caller->hash = *hash;
+    }
 }
 
 void caller_take_password(struct caller *caller, struct proto_bytes password)
 {
     struct password_hash hash;
-    if (caller->names == NULL || password.size == 0) { /* W1 */
-        return;
-    }
-    caller->password = PASSWORD_WRONG;
-    if (password_hash(password, &hash)) {
-        caller->hash = malloc(sizeof hash);
-        LOCKSTEP_ASSERT(caller->hash != NULL);
-        *caller->hash = hash;
+    if (caller->names != NULL && password.size > 0) {
+        caller_take_hash(caller, password_hash(password, &hash) ? &hash : NULL);
     }
 }
 

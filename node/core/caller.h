@@ -55,6 +55,10 @@ void core_access_refresh(struct core *core);
 void core_access_done(struct core_access *access);
 
 void caller_take_password(struct caller *caller, struct proto_bytes password);
+/* The same from a relay. NULL: what the client sent is no password. */
+void caller_take_hash(struct caller *caller, const struct password_hash *hash);
+/* As core_connection_secured() takes them. */
+void caller_join_names(const struct caller *caller, char *ret_text, size_t size);
 /* W2 */
 void caller_resolve(struct core *core, struct caller *caller);
 /* Whether it may use the sessions of `identity`, given their secrets. NULL: those without one. */

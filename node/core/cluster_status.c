@@ -76,6 +76,7 @@ void cluster_status_answer(struct core *core, struct request *request)
         .formation_id = formation_id(core),
         .feature_level = formation_level(core),
         .feature_level_max = FSM_LEVEL_MAX,
+        .relayed_count = core->relay.clients_count,
     };
     request_answer(core, request, &reply);
 }

@@ -27,6 +27,7 @@ void core_options_init(struct core_options *options)
         .requests_per_connection_max = 1024,
         .requests_max = 262144,
         .waits_max = 262144,
+        .connections_max = 1000000,
         .heartbeat_ms = 1000,
         .hello_timeout_ms = 5000,
         .digest_every_entries = 1024,
@@ -56,6 +57,7 @@ struct core *core_create(const struct core_options *options, const struct core_r
     scheduler_init(&core->scheduler);
     core->audit_limit = (struct logger_limit){.window_ms = 1000, .burst = AUDIT_REJECTIONS_PER_SECOND_MAX};
     core_connections_init(&core->connections, seed);
+    relay_init(&core->relay, seed);
     core_table_init(&core->dispatch.waits, seed);
     cluster_clock_init(&core->clock, options->clock_step_ms_max);
     proposer_init(&core->proposer, options->entries_in_flight_max);
@@ -83,6 +85,7 @@ void core_free(struct core *core)
     reads_abandon(core);
     forget_list(core, &core->reads.now);
     forget_list(core, &core->reads.held);
+    relay_done(&core->relay);
     core_table_done(&core->dispatch.waits);
     proposer_done(&core->proposer);
     requests_done(&core->requests);
@@ -309,6 +312,7 @@ void core_turn(struct core *core, struct local_time now)
     core->leader_known = false;
     note_quiet(core);
     core_connections_expire(core);
+    relay_run(core);
     scheduler_run(core);
     reads_run(core, core->now);   /* before proposing: the proof's messages go ahead of the entries' */
     propose_all(core, core->now); /* after all that was received is queued (C4) */
@@ -346,6 +350,7 @@ struct local_time core_deadline(const struct core *core)
     const struct local_time deadlines[] = {
         core_connections_deadline(core),
         reads_deadline(core),
+        relay_deadline(core),
         proposer_deadline(core),
         clock_deadline(core),
         formation_deadline(core),

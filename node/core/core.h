@@ -67,6 +67,18 @@ struct core_output {
     void (*measure)(void *ctx, struct metrics *metrics);
 };
 
+/* What the core needs to relay clients (relay.h): streams of frames between two nodes. The shell numbers them from 1, and
+ * ignores a stream that has ended. None of these calls back. */
+struct core_relay_link {
+    void *ctx;
+    /* @return 0, or a stream for which core_relay_connected() or core_relay_closed() follows. */
+    uint64_t (*connect)(void *ctx, uint64_t node_id);
+    /* One frame in two parts, which are copied. */
+    void (*send)(void *ctx, uint64_t stream, struct proto_bytes head, struct proto_bytes rest);
+    size_t (*queued)(void *ctx, uint64_t stream);
+    void (*close)(void *ctx, uint64_t stream);
+};
+
 /* When the invariants of the whole state are checked; the check is linear in the state. */
 enum core_check {
     CORE_CHECK_OFF,
@@ -102,9 +114,17 @@ struct core_options {
     unsigned digest_every_entries;   /* the state's digest is taken at multiples of this index; default 1024 */
     enum core_check check_invariants; /* of the state machine's whole state; default CORE_CHECK_SAMPLED */
     bool tls;                        /* the node takes TLS connections; without them, everybody may do everything */
+    bool tls_required;               /* it takes no others, also through a relay */
+    unsigned connections_max;        /* direct and relayed, without the spare ones; default 1000000 */
     const char *administrators;      /* identities, separated by single spaces; default "" */
     enum core_audit audit;
 };
+
+/* How many connections the shell has to accept (admission_spare.c). */
+static inline unsigned core_connections_with_spare(unsigned connections_max)
+{
+    return connections_max + connections_max / 8;
+}
 
 /* Fill in the defaults named above. */
 void core_options_init(struct core_options *options);
@@ -139,6 +159,15 @@ size_t core_request_bytes_max(struct core *core, uint64_t connection);
 bool core_receive(struct core *core, struct local_time now, uint64_t connection, struct proto_bytes body);
 /* The bytes of this connection were no frame: log (rate-limited), tell if possible, close. */
 void core_bad_frame(struct core *core, struct local_time now, uint64_t connection, const char *what);
+
+/* Without a link, the node relays nobody. NULL: the link is about to close, and no turn follows. */
+void core_relay_attach(struct core *core, const struct core_relay_link *link);
+/* @param secured  the stream has TLS, and the other side has a node's certificate. */
+void core_relay_connected(struct core *core, uint64_t stream, bool secured);
+/* A frame on a stream that either side has opened. @return false if it is invalid: close the stream. */
+bool core_relay_receive(struct core *core, struct local_time now, uint64_t stream, bool secured,
+                        struct proto_bytes bytes);
+void core_relay_closed(struct core *core, uint64_t stream);
 
 /* The decisions of one turn. Call after every batch of input and at core_deadline(). All that the sockets hold is to be
  * read before, also when it is a timer that fired: a turn that comes before the reading could let a lease expire whose

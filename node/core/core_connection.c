@@ -76,7 +76,7 @@ static void unlink_all(struct core_connections *connections, struct core_connect
     }
 }
 
-void core_connection_greeted(struct core *core, struct core_connection *connection)
+static void stop_awaiting(struct core *core, struct core_connection *connection)
 {
     struct core_connections *connections = &core->connections;
     if (connection->awaited) {
@@ -109,6 +109,41 @@ void core_connection_opened(struct core *core, struct local_time now, uint64_t i
     connection->rate.milli_tokens = (int64_t)core->options.requests_per_second_max * 1000;
     core_table_insert(&connections->table, &connection->node, core_table_hash(&connections->table, id, 0));
     link_last(connections, connection);
+    connection->arrival = ++connections->arrivals;
+    connection->spare = connections->placed_count >= core->options.connections_max;
+    connections->placed_count += !connection->spare;
+}
+
+void core_connection_monitors(struct core *core, uint64_t connection)
+{
+    struct core_connection *found = core_connection_find(core, connection);
+    LOCKSTEP_ASSERT(found != NULL && !found->caller.monitors);
+    core->connections.placed_count -= !found->spare;
+    found->spare = false;
+    found->caller.monitors = true;
+}
+
+void core_connection_welcome(struct core *core, struct core_connection *connection, uint64_t version, uint64_t number)
+{
+    connection->greeted = true;
+    connection->version = version;
+    connection->number = number;
+    if (!connection->spare) {
+        stop_awaiting(core, connection);
+    }
+}
+
+void core_connection_place(struct core *core, struct core_connection *connection)
+{
+    connection->spare = false;
+    core->connections.placed_count++;
+    stop_awaiting(core, connection);
+}
+
+bool core_connection_is_newer(const struct core_connection *connection, const struct core_connection *other)
+{
+    bool same_client = connection->number != 0 && connection->number >> 32 == other->number >> 32;
+    return same_client ? connection->number > other->number : connection->arrival > other->arrival;
 }
 
 static void forget_requests(struct core *core, struct core_connection *connection)
@@ -152,7 +187,9 @@ void core_connection_closed(struct core *core, uint64_t id)
     while (connection->routes != NULL) {
         route_drop(core, connection->routes);
     }
-    core_connection_greeted(core, connection);
+    relay_forget(core, connection);
+    core->connections.placed_count -= !connection->spare && !connection->caller.monitors;
+    stop_awaiting(core, connection);
     unlink_all(&core->connections, connection);
     core_table_remove(&core->connections.table, &connection->node);
     caller_done(&connection->caller);
@@ -161,18 +198,43 @@ void core_connection_closed(struct core *core, uint64_t id)
 
 void core_connection_end(struct core *core, struct core_connection *connection, const char *why)
 {
-    core_connection_greeted(core, connection); /* its hello is not waited for any more */
+    stop_awaiting(core, connection);
     connection->dead = true;
-    core->output.close(core->output.ctx, connection->id, why);
+    if (connection->channel.end == RELAY_LEADER_END) {
+        relay_stall(core, connection, 0);
+    } else {
+        core->output.close(core->output.ctx, connection->id, why);
+    }
+}
+
+void core_connection_send(struct core *core, struct core_connection *connection, struct proto_bytes frame)
+{
+    if (connection->dead) {
+        return;
+    }
+    if (connection->channel.end == RELAY_LEADER_END) {
+        relay_send(core, &connection->channel, RELAY_DATA, frame);
+    } else {
+        /* Past its bound the shell closes the connection; nothing more is sent to it. */
+        connection->dead = !core->output.send(core->output.ctx, connection->id, frame.data, frame.size);
+    }
+}
+
+bool core_connection_is_slow(const struct core *core, const struct core_connection *connection)
+{
+    return connection->channel.end == RELAY_LEADER_END ? relay_is_full(core, &connection->channel)
+                                                       : core->output.is_slow(core->output.ctx, connection->id);
 }
 
 void core_connection_free_reserve(struct core *core, struct core_connection *connection)
 {
     connection->reserve_is_taken = false;
-    if (connection->held) {
-        connection->held = false;
+    if (connection->held && connection->channel.end == RELAY_LEADER_END) {
+        relay_stall(core, connection, 0);
+    } else if (connection->held) {
         core->output.read_on(core->output.ctx, connection->id);
     }
+    connection->held = false;
 }
 
 /* ---- frames ---- */
@@ -192,7 +254,12 @@ bool core_receive(struct core *core, struct local_time now, uint64_t id, struct 
 {
     core_see_time(core, now);
     struct core_connection *connection = core_connection_find(core, id);
-    if (connection == NULL || connection->dead) {
+    return connection == NULL || core_connection_receive(core, connection, body);
+}
+
+bool core_connection_receive(struct core *core, struct core_connection *connection, struct proto_bytes body)
+{
+    if (connection->dead) {
         return true; /* its last frames, read before the shell closed it */
     }
     if (!connection->greeted) {
@@ -204,6 +271,14 @@ bool core_receive(struct core *core, struct local_time now, uint64_t id, struct 
                                "the request is larger than 8192 bytes");
         core_connection_end(core, connection, "request too large");
         return true;
+    }
+    if (connection->spare && !admission_spare(core, connection, body)) {
+        return true;
+    }
+    enum relay_verdict verdict =
+        connection->channel.end == RELAY_LEADER_END ? RELAY_LOCAL : relay_follower_take(core, connection, body);
+    if (verdict != RELAY_LOCAL) {
+        return verdict == RELAY_PASSED;
     }
     admission_run(core, request_create(core, connection, body));
     return !connection->held;
@@ -232,10 +307,12 @@ void core_connections_expire(struct core *core)
     uint64_t timeout_ms = core->options.hello_timeout_ms;
     struct core_connection *connection = core->connections.ungreeted_first;
     while (connection != NULL && core->now.ms - connection->opened.ms >= timeout_ms) {
-        core_complain(core, CORE_HELLO_LATE,
-                      LOGGER_FIELDS(LOGGER_NUMBER("connection", connection->id),
-                                    LOGGER_TEXT("peer", connection->name)));
-        core_connection_end(core, connection, "no hello in time");
+        if (!connection->greeted) {
+            core_complain(core, CORE_HELLO_LATE,
+                          LOGGER_FIELDS(LOGGER_NUMBER("connection", connection->id),
+                                        LOGGER_TEXT("peer", connection->name)));
+        }
+        core_connection_end(core, connection, connection->greeted ? "no request on a spare connection" : "no hello in time");
         connection = core->connections.ungreeted_first;
     }
 }
@@ -265,7 +342,7 @@ struct session_route *session_route_of(struct core *core, uint64_t session_id)
 void session_route_set(struct core *core, uint64_t session_id, struct core_connection *connection)
 {
     struct session_route *route = session_route_of(core, session_id);
-    if (route != NULL && route->connection->id >= connection->id) {
+    if (route != NULL && !core_connection_is_newer(connection, route->connection)) {
         return; /* an older one: what comes on it may have been under way for long, and nobody may listen there */
     }
     if (route != NULL) {

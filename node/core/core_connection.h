@@ -8,12 +8,13 @@
 
 #include "node/core/caller.h"
 #include "node/core/core_table.h"
+#include "node/core/relay.h"
 #include "node/core/request.h"
 #include "node/core/scheduler.h"
 #include "node/base/local_time.h"
 #include "protocol/message.h"
 
-enum { CORE_CONNECTION_NAME_BYTES = 64, CORE_CONNECTIONS_MAX = 1 << 20 };
+enum { CORE_CONNECTION_NAME_BYTES = 64, CORE_CONNECTIONS_MAX = 1 << 22 };
 
 /* session -> the newest connection that used it, which hears of its events. */
 struct session_route {
@@ -37,6 +38,11 @@ struct core_connection {
     bool greeted; /* has said hello, and was welcome */
     bool dead;    /* nothing is sent any more: it is being closed */
     uint64_t version;
+    uint64_t number;  /* from its hello; 0: none */
+    uint64_t arrival; /* counts up with each connection */
+    bool spare;       /* admission_spare.c has not decided yet; it stays `awaited` */
+    uint64_t new_session_id; /* pairing.h */
+    struct relay_channel channel;
     char name[CORE_CONNECTION_NAME_BYTES];
     struct caller caller;
     struct backlog backlog;
@@ -72,6 +78,8 @@ struct core_connections {
     struct core_connection *last;
     struct core_connection *ungreeted_first;
     struct core_connection *ungreeted_last;
+    uint64_t arrivals;
+    uint64_t placed_count; /* those that count for connections_max */
 };
 
 void core_connections_init(struct core_connections *connections, uint64_t seed);
@@ -81,8 +89,16 @@ void core_connections_done(struct core *core);
 struct core_connection *core_connection_find(struct core *core, uint64_t id);
 /* Send nothing more and have the shell close it. */
 void core_connection_end(struct core *core, struct core_connection *connection, const char *why);
-/* Its hello is not waited for any more. */
-void core_connection_greeted(struct core *core, struct core_connection *connection);
+/* Its hello is accepted. */
+void core_connection_welcome(struct core *core, struct core_connection *connection, uint64_t version, uint64_t number);
+/* A spare connection may stay. */
+void core_connection_place(struct core *core, struct core_connection *connection);
+/* These three work for direct and relayed connections, like core_receive() and struct core_output. */
+bool core_connection_receive(struct core *core, struct core_connection *connection, struct proto_bytes body);
+void core_connection_send(struct core *core, struct core_connection *connection, struct proto_bytes frame);
+bool core_connection_is_slow(const struct core *core, const struct core_connection *connection);
+/* Whether its client made it after `other`. Through a relay, an earlier connection may arrive later. */
+bool core_connection_is_newer(const struct core_connection *connection, const struct core_connection *other);
 /* The request that had the reserved room has its answer: the shell may read on. */
 void core_connection_free_reserve(struct core *core, struct core_connection *connection);
 /* Close those that have not said hello in time. */

@@ -13,6 +13,7 @@
 #include "node/core/counting.h"
 #include "node/core/dispatch.h"
 #include "node/core/formation.h"
+#include "node/core/pairing.h"
 #include "node/core/proposer.h"
 #include "node/base/rate_window.h"
 #include "node/core/reads.h"
@@ -64,6 +65,7 @@ struct core {
 
     struct requests requests;
     struct core_connections connections;
+    struct relay relay;
     struct core_access access;
     struct scheduler scheduler;
     struct logger_limit audit_limit;

@@ -3,8 +3,8 @@
  *
  * A wait belongs to the connection whose acquire came last: a client that lost its connection sends the request again on
  * a new one, and the answer goes there. The older request forgets, because its client has stopped listening or has sent
- * the request twice; either way the one answer is on its way. What comes late on an older connection than that (its numbers
- * count up) was sent before: it takes nothing. */
+ * the request twice; either way the one answer is on its way. What comes late on an older connection than that
+ * was sent before: it takes nothing. */
 #include "node/core/dispatch.h"
 
 #include "node/core/replies.h"
@@ -36,7 +36,7 @@ static void begin_wait(struct core *core, struct request *request)
 {
     struct core_table *waits = &core->dispatch.waits;
     struct request *other = find_wait(core, request->message.session_id, request->message.id);
-    if (other != NULL && other->connection->id > request->connection->id) {
+    if (other != NULL && core_connection_is_newer(other->connection, request->connection)) {
         request_forget(core, request);
         return;
     }
@@ -94,6 +94,9 @@ static void on_reply(struct core *core, struct proposed_entry *entry, const stru
         return; /* nobody asked */
     }
     struct request *request = take_command(entry, effect->command_index);
+    if (!pairing_confirm(core, request, &effect->reply)) {
+        return;
+    }
     if (request->connection != NULL) {
         note_session(core, request, &effect->reply);
     }

@@ -34,6 +34,9 @@ void greeting_answer(struct core *core, struct core_connection *connection, uint
         .formation_id = formation_id(core),
         .replaced_formation_id = formation_replaced_id(core),
     };
+    if (connection->number != 0 && formation_level(core) >= 2) {
+        reply.features = PROTO_FEATURE_PAIR | relay_follower_features(core, connection);
+    }
     reply.members_count = list_members(core, reply.members);
     answer_hello(core, connection, &reply);
 }
@@ -99,9 +102,7 @@ void greeting_receive(struct core *core, struct core_connection *connection, str
         refuse(core, connection, version, PROTO_STATUS_WRONG_CLUSTER, detail);
         return;
     }
-    core_connection_greeted(core, connection);
-    connection->greeted = true;
-    connection->version = version;
+    core_connection_welcome(core, connection, version, hello.connection_number);
     caller_take_password(&connection->caller, hello.password);
     greeting_answer(core, connection, version, PROTO_STATUS_OK, "");
     char agent[PROTO_OWNER_BYTES_MAX + 1];

@@ -276,6 +276,7 @@ static bool wants_version_2(const struct core *core, const struct request *next)
 static void entry_begin(struct core *core, struct proposed_entry *entry, struct fsm_entry_writer *writer, bool version_2)
 {
     proto_buffer_clear(&entry->bytes);
+    entry->sessions_count = 0;
     entry->count = 0;
     entry->forms = false;
     entry->time = core->clock.time;
@@ -286,6 +287,16 @@ static void entry_begin(struct core *core, struct proposed_entry *entry, struct 
     }
 }
 
+/* How many sessions the entries before it are expected to create. */
+static uint64_t sessions_before(struct proposer *proposer, const struct proposed_entry *entry)
+{
+    uint64_t count = 0;
+    for (unsigned i = 0; entry_at(proposer, i) != entry; i++) {
+        count += entry_at(proposer, i)->sessions_count;
+    }
+    return count;
+}
+
 /* Fill `entry` from `next` on, which is in `round`. The queue stays as it is, because the replica may reject the entry.
  * @return the first request that is not in it. */
 static struct request *entry_build(struct core *core, struct proposed_entry *entry, struct request *next,
@@ -294,14 +305,17 @@ static struct request *entry_build(struct core *core, struct proposed_entry *ent
     struct fsm_entry_writer writer;
     bool version_2 = wants_version_2(core, next);
     entry_begin(core, entry, &writer, version_2);
+    uint64_t sessions = sessions_before(&core->proposer, entry);
     while (next != NULL && entry->bytes.size < core->options.entry_bytes_target && version_2 == wants_version_2(core, next)) {
         struct fsm_command command;
+        bool creates = pairing_predict(core, next, sessions + entry->sessions_count);
         command_of(core, next, &command);
         if (!fsm_entry_add(&writer, &command)) {
             LOCKSTEP_ASSERT(entry->count > 0); /* limits.h: any request fits an entry */
             break;
         }
         entry_note(entry, next);
+        entry->sessions_count += creates;
         next = queue_next(&core->proposer.queue, next, round);
     }
     fsm_entry_end(&writer);

@@ -44,6 +44,7 @@ struct proposed_entry {
     struct request **requests; /* by command index; NULL once it has its end or waits */
     uint32_t count;
     uint32_t capacity;
+    uint32_t sessions_count; /* that it is expected to create (pairing.h) */
     struct proto_buffer bytes;
 };
 

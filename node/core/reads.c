@@ -108,8 +108,7 @@ static void ask(struct core *core, struct local_time now)
 /* A node that leaves, and leads no more, waits for nobody who does not read. */
 static bool has_to_wait(struct core *core, const struct request *request)
 {
-    bool slow =
-        request->connection != NULL && core->output.is_slow(core->output.ctx, request->connection->id);
+    bool slow = request->connection != NULL && core_connection_is_slow(core, request->connection);
     return slow && !(core->leaving && core->handed_over);
 }
 

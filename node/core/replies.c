@@ -1,4 +1,4 @@
-/* Station 9: replies and events to frames (replies.h). The one place that calls output->send(). */
+/* Station 9: replies and events to frames (replies.h). */
 #include "node/core/replies.h"
 
 #include <string.h>
@@ -19,10 +19,7 @@ static void send_frame(struct core *core, struct core_connection *connection, si
     /* limits.h asserts that every message fits a frame; a buffer that failed for want of memory is fatal. */
     bool whole = proto_frame_end(frame, begin, compress);
     LOCKSTEP_ASSERT(whole);
-    if (!connection->dead) {
-        /* Past its bound the shell closes the connection; nothing more is sent to it. */
-        connection->dead = !core->output.send(core->output.ctx, connection->id, frame->data, frame->size);
-    }
+    core_connection_send(core, connection, (struct proto_bytes){frame->data, (uint32_t)frame->size});
 }
 
 static size_t begin_frame(struct core *core)

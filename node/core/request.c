@@ -117,6 +117,7 @@ struct request *request_create(struct core *core, struct core_connection *connec
     request->read_id = 0;
     request->reserved = false;
     request->keeps = false;
+    request->paired = false;
     request->undecided = false;
     request->tenant = NULL;
     request->table = NULL;

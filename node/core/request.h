@@ -61,6 +61,7 @@ struct request {
     uint64_t received_us;               /* counting_now_us() */
     uint64_t read_id;                   /* READING: the proof that it shares; 0 before it is asked for */
     bool reserved;                      /* it has the reserved room of its connection (admission_limit L3) */
+    bool paired; /* it came with session id 0 (pairing.h) */
     bool keeps;                         /* with TLS: it keeps or returns something of a session whose secret it has */
     bool undecided;                     /* admission_authorise A5: it is counted, */
     uint64_t access_version;            /* and was authorised by these rules */

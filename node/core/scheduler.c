@@ -132,7 +132,7 @@ static struct request *backlog_take(struct backlog *backlog)
 static bool must_follow(const struct request *request, const struct request *earlier)
 {
     const struct proto_request *message = &request->message;
-    if (earlier->message.session_id != message->session_id) {
+    if (earlier->message.session_id != message->session_id && !earlier->paired) {
         return false;
     }
     if (message->kind == PROTO_LOCK_CANCEL) {

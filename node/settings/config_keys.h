@@ -56,7 +56,8 @@
       "Address and port for clients. The default port is 7400, and port 0 picks a free one. Other nodes send "      \
       "clients to this node's client address in peers.")                                                            \
     X(connections_max, "connections-max", "clients", NUMBER, "10000", 1, 1000000,                                   \
-      "Maximum number of client connections. The node closes further ones with OVERLOADED.")                        \
+      "Maximum number of client connections, including relayed ones. An eighth more is kept for administrators "    \
+      "and for sessions that resume. The node closes further ones with OVERLOADED.")                                \
     X(queue_bytes, "connection-queue-max", "clients", SIZE, "1MiB", 256 * CONFIG_KIB, 64 * CONFIG_MIB,              \
       "Maximum bytes queued for a client that does not read. The client's requests wait when half of it is "        \
       "full; the node closes the connection when it is full.")                                                      \

@@ -239,7 +239,7 @@ static void refuse_overloaded(struct connection *connection)
     (void)snprintf(detail, sizeof(detail),
                    "the node has reached connections-max, which is %u: end clients that nobody needs, or raise it "
                    "and the limit of open files on all nodes",
-                   connection->all->options.count_max);
+                   connection->all->options.count_max - connection->all->options.spare_count);
     refuse(connection, PROTO_STATUS_OVERLOADED, detail);
 }
 

@@ -29,6 +29,7 @@ struct connections;
 
 struct connections_options {
     unsigned count_max;       /* more are refused with OVERLOADED; at most CONNECTIONS_MAX */
+    unsigned spare_count;     /* of them; the refusal names the limit without these */
     size_t request_bytes_max; /* body of one request */
     size_t queue_bytes_max;   /* waiting for one client; above half of it nothing is read from that client */
     size_t queue_total_bytes_max; /* waiting for all */
@@ -40,7 +41,7 @@ struct connections_options {
     const struct stream_security *security; /* read for each new connection; NULL: TLS is off */
 };
 
-enum { CONNECTIONS_MAX = 1000000, CONNECTIONS_CLOSED_MAX = 256, CONNECTIONS_WRITTEN_MAX = 256 };
+enum { CONNECTIONS_MAX = 1125000, CONNECTIONS_CLOSED_MAX = 256, CONNECTIONS_WRITTEN_MAX = 256 };
 
 /* Who handles frames: the core, or a test. */
 struct connections_handler {

@@ -1,0 +1,73 @@
+/* Admission: a full node keeps an eighth more connections for administrators and for sessions that
+ * resume. The first request of such a connection decides, within hello-timeout. */
+#include <openssl/crypto.h>
+#include <stdio.h>
+
+#include "node/core/core_state.h"
+#include "node/core/replies.h"
+
+enum { RETRY_MS = 500 };
+
+static bool resumes(const struct core *core, const struct request *request)
+{
+    const struct proto_request *message = &request->message;
+    if (message->kind == PROTO_SESSION_GET) { /* it comes before each use of a handle */
+        return fsm_session_view(core->fsm, message->body.session_get.session_id, NULL).id != 0;
+    }
+    struct fsm_session_view session =
+        message->kind == PROTO_SESSION_OPEN
+            ? fsm_session_view(core->fsm, message->body.session_open.resume_id, request->digest)
+            : fsm_session_view(core->fsm, message->session_id, NULL);
+    return session.id != 0 && CRYPTO_memcmp(session.digest, request->digest, sizeof request->digest) == 0;
+}
+
+/* Without TLS, only the operation tells. */
+static bool administers(const struct request *request)
+{
+    const struct caller *caller = &request->connection->caller;
+    enum proto_kind kind = request->message.kind;
+    if (caller->names != NULL) {
+        return caller->administrator;
+    }
+    return proto_operation_find(kind)->sent_by == PROTO_ADMIN || kind == PROTO_CLUSTER_STATUS ||
+           kind == PROTO_SESSION_LIST;
+}
+
+static bool has_place(struct core *core, struct request *request)
+{
+    uint64_t placed = core->connections.placed_count;
+    unsigned count_max = core->options.connections_max;
+    (void)admission_authenticate(core, request);
+    return placed < count_max ||
+           (placed < core_connections_with_spare(count_max) && (administers(request) || resumes(core, request)));
+}
+
+bool admission_spare(struct core *core, struct core_connection *connection, struct proto_bytes body)
+{
+    struct request request = {.connection = connection};
+    struct proto_error error;
+    if (!proto_decode_request(body, connection->version, &request.message, &error) ||
+        request.message.kind == PROTO_PING) {
+        return true;
+    }
+    if (has_place(core, &request)) {
+        core_connection_place(core, connection);
+        return true;
+    }
+    char detail[PROTO_DETAIL_BYTES_MAX];
+    (void)snprintf(detail, sizeof detail,
+                   "node %llu%s has reached connections-max, which is %u: end clients that nobody needs, or raise it "
+                   "and the limit of open files on all nodes",
+                   (unsigned long long)core->options.node_id, core->serving ? ", the leader," : "",
+                   core->options.connections_max);
+    core_complain(core, CORE_OVERLOADED,
+                  LOGGER_FIELDS(LOGGER_NUMBER("connection", connection->id), LOGGER_TEXT("peer", connection->name),
+                                LOGGER_TEXT("limit", "connections-max"),
+                                LOGGER_NUMBER("value", core->options.connections_max)));
+    struct proto_reply reply = {.kind = request.message.kind, .id = request.message.id, .status = PROTO_STATUS_OVERLOADED};
+    answer_refusal(core, reply.status, detail, RETRY_MS, &reply.body.refusal);
+    core->requests.refused++;
+    answer_reply(core, connection, &reply);
+    core_connection_end(core, connection, "connections-max is reached");
+    return false;
+}
