@@ -284,6 +284,16 @@ void lockstep_async_close(struct lockstep_async *async, lockstep_done_cb cb, voi
     async_end(async, false, cb, arg);
 }
 
+void lockstep_async_close_after_release(struct lockstep_async *async, lockstep_done_cb cb, void *arg)
+{
+    if (!driver_is_inherited(async->driver)) {
+        (void)pthread_mutex_lock(&async->driver->mutex);
+        lsc_core_await_release(async->driver->core);
+        (void)pthread_mutex_unlock(&async->driver->mutex);
+    }
+    async_end(async, false, cb, arg);
+}
+
 void lockstep_async_detach(struct lockstep_async *async, lockstep_done_cb cb, void *arg)
 {
     async_end(async, true, cb, arg);

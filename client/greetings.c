@@ -25,7 +25,7 @@ static struct greeting *greeting_of(struct probe *probe)
 static void on_answered(struct probe *probe, const struct lsc_outcome *outcome)
 {
     struct lsc_greeting *answer = &greeting_of(probe)->answer;
-    (void)outcome;
+    answer->node_id = outcome->result == LOCKSTEP_LIMIT ? 0 : lsc_core_node_id(probe->driver->core);
     lsc_formation_ids(probe->driver->core, &answer->formation_id, &answer->replaced_formation_id);
 }
 

@@ -256,7 +256,7 @@ static void on_resolved(uv_getaddrinfo_t *request, int status, struct addrinfo *
 static void link_resolve(struct link *link, const char *host, uint16_t port)
 {
     struct sockaddr_storage address = {0};
-    struct addrinfo hints = {.ai_family = AF_UNSPEC, .ai_socktype = SOCK_STREAM, .ai_flags = AI_ADDRCONFIG};
+    struct addrinfo hints = {.ai_family = AF_UNSPEC, .ai_socktype = SOCK_STREAM};
     char service[8];
     if (uv_ip4_addr(host, port, (struct sockaddr_in *)&address) == 0 ||
         uv_ip6_addr(host, port, (struct sockaddr_in6 *)&address) == 0) {

@@ -130,6 +130,7 @@ static void describe_features(struct entry *entry, const struct proto_cluster_re
         .formation_id = cluster->formation_id,
         .feature_level = cluster->feature_level,
         .feature_level_max = cluster->feature_level_max,
+        .relayed_count = cluster->relayed_count,
         .members = entry->member_ids,
         .members_count = cluster->members_count,
     };

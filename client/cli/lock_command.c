@@ -1,6 +1,6 @@
 /* `lock KEY -- COMMAND …`: holds the lock while the command runs. This is the holder; its parent is the guard (guard.h).
  *
- *   waiting --granted--> running --command ends--> clearing --> releasing --> closing --> end with the command's code
+ *   waiting --granted--> running --command ends--> clearing --> releasing and closing --> end with the command's code
  *      |                    |                         |
  *      |                    +--about to be lost-------+--> SIGTERM, after the grace SIGKILL --> closing: LOST
  *      +--refused, signal--> closing: HELD, UNREACHABLE, 128 + signal
@@ -96,7 +96,7 @@ static void close_all(struct run *run, int code)
     run->code = code;
     lockstep_lock_free(run->lock);
     run->lock = NULL;
-    lockstep_async_close(run->async, closed_cb, run);
+    lockstep_async_close_after_release(run->async, closed_cb, run);
 }
 
 /* The cluster keeps the lock of a killed process until the session has expired, and for the lock-delay. */
@@ -111,10 +111,9 @@ static void released_cb(void *arg, int result)
     struct run *run = arg;
     bool ended_early = result == LOCKSTEP_NOT_HELD || result == LOCKSTEP_SESSION_LOST;
     run->held = !ended_early && result != LOCKSTEP_OK;
-    if (ended_early && !run->closing) {
+    if (ended_early) {
         run->code = cli_report(CLI_EXIT_LOST, "LOST", run->wanted.key, "the lock ended before the command");
     }
-    close_all(run, run->code);
 }
 
 /* ---- the command ---- */
@@ -123,9 +122,12 @@ static void end_lock(struct run *run)
 {
     if (!guard_is_alive(&run->guard)) {
         leave_lock(run);
-    } else if (run->lost || lockstep_async_release(run->lock, released_cb, run) != LOCKSTEP_OK) {
-        close_all(run, run->code);
+        return;
     }
+    if (!run->lost) {
+        (void)lockstep_async_release(run->lock, released_cb, run); /* if it fails, the close frees the lock */
+    }
+    close_all(run, run->code);
 }
 
 /* How long the processes may still run. A time daemon can slow libuv's clock by up to a tenth, but not the library's. So

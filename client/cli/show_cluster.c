@@ -50,6 +50,7 @@ static json_t *node_json(const struct lockstep_cluster_status *status, size_t at
         json_pack("{s:I, s:s, s:s, s:b}", "node_id", (json_int_t)node->node_id, "address", node->address,
                   "peer_address", node->peer_address, "reachable", node->result == LOCKSTEP_OK);
     cli_json_set(value, "feature_level_max", json_integer((json_int_t)details->feature_level_max));
+    cli_json_set(value, "relayed_count", json_integer((json_int_t)details->relayed_count));
     cli_json_set(value, "lost_its_data", json_boolean(lost_its_data(status, at)));
     cli_json_set(value, "outdated", json_boolean(details->outdated));
     cli_json_set(value, "joins", json_boolean(details->joins));
@@ -235,6 +236,13 @@ static void print_text(const struct lockstep_cluster_status *status)
     }
     cli_table_print(&table);
     cli_table_free(&table);
+    for (size_t i = 0; i < status->nodes_count; i++) {
+        uint64_t count = status->details[i]->relayed_count;
+        if (count > 0) {
+            (void)printf("node %" PRIu64 " relays %" PRIu64 " client%s to the leader\n", status->nodes[i].node_id, count,
+                         count == 1 ? "" : "s");
+        }
+    }
     if (status->leader_id == 0) {
         print_no_leader(status);
     }

@@ -271,6 +271,8 @@ void lsc_call_end(struct lsc_core *core, struct lsc_call *call, const struct lsc
     if (call->slot != NULL) {
         *call->slot = NULL;
     }
+    core->session.paired = core->session.paired == call ? NULL : core->session.paired;
+    core->session.last_release = core->session.last_release == call ? NULL : core->session.last_release;
     if (call->grant != NULL) {
         call->grant->extends_pending -= call->counted;
         call->grant->given_up -= call->given_up;
@@ -342,13 +344,30 @@ static void begin_anew(struct lsc_core *core, struct lsc_call *call)
     list_insert_before(core, list_of_new(call), call, NULL);
 }
 
+void lsc_call_unpair(struct lsc_core *core)
+{
+    struct lsc_call *call = core->session.paired;
+    core->session.paired = NULL;
+    if (call != NULL && call->abandoned) {
+        lsc_call_fail(core, call, LOCKSTEP_CANCELLED, "");
+    } else if (call != NULL) {
+        begin_anew(core, call);
+    }
+}
+
+/* An earlier copy of it may have succeeded, together with the close that has ended the session. */
+static bool may_have_closed(const struct lsc_core *core, const struct lsc_call *call)
+{
+    return core->closing && call == core->session.last_release && call->ambiguous;
+}
+
 static void fail_in_session(struct lsc_core *core, struct lsc_call *call, const struct lsc_outcome *outcome)
 {
     if (queues_again(core, call, outcome->result)) {
         if (call->request.id != 0) {
             begin_anew(core, call);
         }
-    } else if (call->in_session && may_outlast_session(call)) {
+    } else if (call->in_session && (may_outlast_session(call) || may_have_closed(core, call))) {
         lsc_call_fail(core, call, LOCKSTEP_UNKNOWN, outcome->detail);
     } else if (call->in_session) {
         lsc_call_end(core, call, outcome);
@@ -376,6 +395,9 @@ static bool is_needed_to_close(const struct lsc_core *core, const struct lsc_cal
 
 static void fail_at_close(struct lsc_core *core, struct lsc_call *call, const struct lsc_outcome *outcome)
 {
+    if (core->closing && core->session.awaits_release && call == core->session.last_release) {
+        return;
+    }
     if (is_needed_to_close(core, call)) {
         lsc_call_tell(core, call, outcome);
     } else {
@@ -493,6 +515,15 @@ static bool is_repeatable(const struct lsc_call *call)
            call->request.kind == PROTO_CLUSTER_CHANGE || operation->served_by == PROTO_QUERY ||
            call->request.kind == PROTO_ACCESS_APPLY || call->request.kind == PROTO_ACCESS_PASSWORD ||
            (call->request.kind == PROTO_FORCE_RELEASE && call->request.body.force_release.token != 0);
+}
+
+bool lsc_calls_are_repeatable(const struct lsc_core *core)
+{
+    const struct lsc_call *call = core->lists[CALL_SENT].first;
+    while (call != NULL && is_repeatable(call) && !lsc_call_any_node(call)) {
+        call = call->next;
+    }
+    return call == NULL;
 }
 
 bool lsc_call_ambiguous(struct lsc_core *core, struct lsc_call *call)

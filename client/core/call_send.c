@@ -33,7 +33,7 @@ static enum admission admit(struct lsc_core *core, struct boot_time now, const s
     if (!core->route.leads && !lsc_call_any_node(call)) {
         return ALL_KEPT_OUT;
     }
-    if (!call->in_session) {
+    if (!call->in_session || lsc_session_may_pair(core, call)) {
         return ADMITTED;
     }
     if (core->session.state != SESSION_OPEN) {

@@ -210,6 +210,7 @@ void lsc_core_connected(struct lsc_core *core, struct boot_time now)
         .agent = {(const uint8_t *)core->owner, (uint32_t)strlen(core->owner)},
         .formation_id = core->formation.id,
         .password = proto_text(core->config.password == NULL ? "" : core->config.password),
+        .connection_number = core->config.pinned ? 0 : ++core->route.connection_number,
     };
     size_t begin = proto_frame_begin(&core->out);
     proto_encode_hello_request(&core->out, &hello);
@@ -283,6 +284,11 @@ void lsc_core_disconnected(struct lsc_core *core, struct boot_time now, const ch
     lsc_core_rejected(core, now, LOCKSTEP_UNREACHABLE, why);
 }
 
+uint64_t lsc_core_node_id(const struct lsc_core *core)
+{
+    return core->route.node_id;
+}
+
 uint64_t lsc_core_cluster_id(const struct lsc_core *core)
 {
     return core->cluster_id;
@@ -302,7 +308,11 @@ void lsc_core_greeted(struct lsc_core *core, struct boot_time now, const struct 
     if (core->closed || core->closing) {
         return;
     }
-    lsc_formation_greeted(core, now, greeting);
+    if (greeting->round == ROUTE_PROBE_ROUND) {
+        lsc_relay_greeted(core, greeting);
+    } else {
+        lsc_formation_greeted(core, now, greeting);
+    }
     turn(core, now);
 }
 
@@ -340,11 +350,38 @@ static void silence_holds(struct lsc_core *core)
     }
 }
 
+void lsc_core_await_release(struct lsc_core *core)
+{
+    core->session.awaits_release = true;
+}
+
+/* client_session S8. Only if the session has nothing left that its end would free. An ordinary close promises that
+ * the session has ended. */
+static bool lets_session_expire(const struct lsc_core *core)
+{
+    const struct session *session = &core->session;
+    const struct lsc_call *release = session->last_release;
+    unsigned harmless = (release != NULL ? 1U : 0U) + (session->renewal != NULL ? 1U : 0U);
+    if (!session->awaits_release || !session->stray_pair || session->shared || core->session_calls > harmless) {
+        return false;
+    }
+    for (const struct lsc_grant *grant = core->grants; grant != NULL; grant = grant->next) {
+        bool is_released = release != NULL && release->grant == grant && grant->owed == 0;
+        for (const struct lsc_hold *hold = grant->first_hold; hold != NULL; hold = hold->next) {
+            is_released = is_released && hold->released;
+        }
+        if (grant->state != GRANT_ENDED && !is_released) {
+            return false;
+        }
+    }
+    return session->state == SESSION_OPEN;
+}
+
 void lsc_core_close(struct lsc_core *core, struct boot_time now, bool keep_session, void *user, lsc_done_cb done)
 {
     LOCKSTEP_ASSERT(!core->closing);
     core->closing = true;
-    core->keep_session = keep_session;
+    core->keep_session = keep_session || lets_session_expire(core);
     core->close_user = user;
     core->close_done = done;
     lsc_formation_revoke(core, now, LOCKSTEP_CLOSED, "the client was closed");
@@ -352,6 +389,8 @@ void lsc_core_close(struct lsc_core *core, struct boot_time now, bool keep_sessi
     lsc_calls_fail_all(core, LOCKSTEP_CLOSED);
     core->session.close_result = LOCKSTEP_OK;
     uint64_t wait_ms = core->config.request_timeout_ms < CLOSE_MS_MAX ? core->config.request_timeout_ms : CLOSE_MS_MAX;
-    core->close_due = boot_after(now, wait_ms);
+    const struct lsc_call *release = core->session.last_release;
+    bool awaits = release != NULL && release->done != NULL;
+    core->close_due = boot_after(awaits ? release->due : now, wait_ms);
     turn(core, now);
 }

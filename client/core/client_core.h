@@ -97,7 +97,10 @@ struct lsc_greeting {
     unsigned round;
     uint64_t formation_id;
     uint64_t replaced_formation_id;
+    uint64_t node_id;
 };
+/* Of the node that is connected; 0: none is. */
+uint64_t lsc_core_node_id(const struct lsc_core *core);
 void lsc_core_greeted(struct lsc_core *core, struct boot_time now, const struct lsc_greeting *greeting);
 
 /* ---- time ---- */
@@ -147,6 +150,8 @@ struct lsc_call *lsc_session_renew(struct lsc_core *core, struct boot_time now, 
 struct lsc_call *lsc_ask(struct lsc_core *core, struct boot_time now, const struct proto_request *request, void *user,
                          lsc_done_cb done);
 
+/* Before lsc_core_close(): the last lsc_release() gets its own result, not LOCKSTEP_CLOSED. */
+void lsc_core_await_release(struct lsc_core *core);
 /* Come to an end: calls end with LOCKSTEP_CLOSED, holds are not held any more, the session is closed at the cluster unless
  * `keep_session` (then only what was released before is seen to). `done` runs when that is answered (LOCKSTEP_OK: nothing is left
  * to be done at the cluster), or after its time (LOCKSTEP_UNKNOWN); then only lsc_hold_free() and lsc_core_free() may be called. */

@@ -7,6 +7,7 @@
  *   reply_received.c      what a reply or an event changes
  *   call_send.c           which requests go out now
  *   route.c               which node to talk to
+ *   route_relay.c         whether to go through a follower
  *   route_addresses.c     which addresses are known
  *   client_formation.c    which formation of the cluster that node has to belong to
  *   verify.c              whether grants still live
@@ -35,6 +36,8 @@ enum {
     ROUTE_REDIRECTS_MAX = 2,        /* hints followed at once; then with backoff, so that two wrong hints can not spin */
     ROUTE_AVOID_MS = 1000,          /* so long a hint to an address that has just failed is not followed */
     ROUTE_PATIENCE_MS = 200,        /* so long to twice so long a node that knows no leader is given to learn of one */
+    ROUTE_DETOURS_MAX = 2,          /* attempts that prefer trusted addresses; then all take turns */
+    ROUTE_PROBE_ROUND = 0,          /* of a greeting for route_relay.c; those of client_formation.c begin with 1 */
     ROUTE_HEARTBEAT_MS_MIN = 20,
     ROUTE_HEARTBEAT_MS_MAX = 60000, /* whatever a node says */
     ROUTE_HEARTBEATS_PER_TTL = 12,  /* two silent ones, a sixth of the TTL, give a dead connection up */
@@ -138,8 +141,20 @@ enum route_state {
     ROUTE_READY,
 };
 
+struct route_relay {
+    bool active; /* the connected node relays for us */
+    struct boot_time probe_at;
+    const char *direct; /* the leader has answered there: one of `addresses`; or NULL */
+};
+
 struct route {
     enum route_state state;
+    struct route_relay relay;
+    uint64_t connection_number; /* of the last hello */
+    uint64_t features;          /* of the last node that accepted one */
+    uint32_t doubted;           /* one bit for each address whose last attempt failed, or that a node has only named */
+    const char *last_reached;   /* the last address that accepted a hello, unless it has failed since; or NULL */
+    unsigned detours;           /* since a leader has answered */
     char *addresses[ROUTE_ADDRESSES_MAX];
     unsigned addresses_count;
     unsigned configured_count;
@@ -157,7 +172,7 @@ struct route {
     uint64_t node_id;
     uint64_t leader_id; /* whom it takes for the leader */
     char leader_address[PROTO_ADDRESS_BYTES_MAX + 1];
-    bool leads; /* as far as we know */
+    bool leads; /* as far as we know; or it relays to the leader */
     uint64_t heartbeat_ms;
     struct boot_time heard_at; /* or when something began to be awaited */
     struct boot_time said_at;  /* the last sending */
@@ -217,6 +232,10 @@ struct session {
     struct lsc_call *opener;  /* session.open, session.get of an adopted one, or NULL */
     bool resuming;            /* `opener` takes it up on another connection */
     bool unheard;             /* it may have been opened: an answer was lost with its connection */
+    struct lsc_call *paired;  /* S7: the acquire that was sent with `opener`, until that is answered; or NULL */
+    bool stray_pair;          /* S8 */
+    struct lsc_call *last_release; /* of a caller, until it ends; or NULL */
+    bool awaits_release;           /* lsc_core_await_release() */
     struct lsc_call *renewal; /* the renewal that is under way by itself, or NULL */
     struct lsc_call *closer;  /* session.close, or NULL */
     struct boot_time renew_at;
@@ -372,6 +391,10 @@ bool lsc_call_ambiguous(struct lsc_core *core, struct lsc_call *call);
 struct lsc_call *lsc_call_find_sent(struct lsc_core *core, uint64_t id);
 void lsc_call_sent(struct lsc_core *core, struct lsc_call *call);
 void lsc_calls_disconnected(struct lsc_core *core);
+/* Whether all that are sent can be sent again. */
+bool lsc_calls_are_repeatable(const struct lsc_core *core);
+/* The open before the paired acquire was rejected, so the acquire has no effect: it waits for a session again. */
+void lsc_call_unpair(struct lsc_core *core);
 /* End every call that wants an answer and was never sent. */
 void lsc_calls_fail_unsent(struct lsc_core *core, int result, const char *detail);
 /* End every call of the session. */
@@ -413,6 +436,19 @@ void lsc_route_done(struct lsc_core *core);
 /* The address as one of ours, or NULL if it is none. */
 const char *lsc_route_learn(struct route *route, struct proto_bytes address);
 void lsc_route_forget_failures(struct route *route);
+/* Its bit in route.doubted; 0 if the address is NULL or not known. */
+uint32_t lsc_route_bit(const struct route *route, const char *address);
+
+/* route_relay.c */
+bool lsc_route_trusts(const struct route *route, struct boot_time now, const char *address);
+/* The leader is wanted, and the connected node does not lead: perhaps use it as a relay. */
+void lsc_relay_consider(struct lsc_core *core, struct boot_time now);
+/* @return the leader's address if it is time to move there; else NULL. */
+const char *lsc_relay_settle(struct lsc_core *core, struct boot_time now);
+void lsc_relay_greeted(struct lsc_core *core, const struct lsc_greeting *greeting);
+struct boot_time lsc_relay_deadline(const struct lsc_core *core);
+/* Where any node serves: the address that most likely works now. NULL: take the next one in turn. */
+const char *lsc_relay_detour(struct route *route, struct boot_time now);
 
 /* route.c */
 void lsc_route_settle(struct lsc_core *core, struct boot_time now);
@@ -479,6 +515,8 @@ void lsc_session_closed(struct lsc_core *core, int result);
 /* The connection has ended: what was asked of it is asked anew on the next. */
 void lsc_session_disconnected(struct lsc_core *core);
 bool lsc_session_is_opening(const struct lsc_core *core);
+/* S7 */
+bool lsc_session_may_pair(const struct lsc_core *core, const struct lsc_call *call);
 /* It can not be opened or renewed. */
 void lsc_session_refused(struct lsc_core *core, struct boot_time now, int result, const char *detail);
 void lsc_session_sent(struct lsc_core *core, struct lsc_call *call);

@@ -15,7 +15,11 @@
  *      that is sent again does not undo a later one. But until it is answered the session may still live by a shorter one:
  *      pace, lead and heartbeats go by the shorter of the two.
  *  S6  Answers that are acknowledged in ranges make room in the session's window only once a node has said that the cluster has
- *      feature level 2. It never falls, but the next session may be in another cluster. */
+ *      feature level 2. It never falls, but the next session may be in another cluster.
+ *  S7  The first acquire goes out right behind the first open, with session id 0. Only one copy of this pair can have an effect:
+ *      repetitions wait for the session's id.
+ *  S8  If that copy was not answered, it may arrive late, open another session and take the lock for nobody. So the next session
+ *      gets another secret, and never keeps such a lock alive. And a session without locks expires instead of being closed. */
 #include <stdio.h>
 #include <string.h>
 
@@ -84,6 +88,24 @@ void lsc_session_share(struct lsc_core *core)
 bool lsc_session_is_opening(const struct lsc_core *core)
 {
     return core->session.state == SESSION_NONE && core->session.opener != NULL;
+}
+
+bool lsc_session_may_pair(const struct lsc_core *core, const struct lsc_call *call)
+{
+    const struct session *session = &core->session;
+    return session->id == 0 && lsc_session_is_opening(core) && session->opener->place == CALL_SENT &&
+           !session->opener->ambiguous && session->failure == LOCKSTEP_OK && core->session_calls == 1 &&
+           call->request.kind == PROTO_LOCK_ACQUIRE && call->request.id == 0 &&
+           (core->route.features & PROTO_FEATURE_PAIR) != 0;
+}
+
+/* S8 */
+static void leave_stray_pair(struct lsc_core *core)
+{
+    if (core->session.stray_pair) {
+        core->session.stray_pair = false;
+        core->output.random(core->output.ctx, core->session.secret, sizeof(core->session.secret));
+    }
 }
 
 static void begin_open(struct lsc_core *core, struct boot_time now, uint64_t resume_id)
@@ -184,7 +206,9 @@ void lsc_session_settle(struct lsc_core *core, struct boot_time now)
     if (boot_reached(now, lsc_session_deadline(core))) {
         renew(core, now);
     }
-    if (session->state == SESSION_OPEN && core->closing && !core->keep_session && session->closer == NULL) {
+    const struct lsc_call *release = session->last_release;
+    bool overtakes = release != NULL && release->done != NULL && release->place != CALL_SENT;
+    if (session->state == SESSION_OPEN && core->closing && !core->keep_session && session->closer == NULL && !overtakes) {
         struct proto_request request = {.kind = PROTO_SESSION_CLOSE};
         (void)lsc_call_background(core, now, &request, NULL, &session->closer);
     }
@@ -219,6 +243,9 @@ void lsc_session_resume(struct lsc_core *core, struct boot_time now)
 void lsc_session_sent(struct lsc_core *core, struct lsc_call *call)
 {
     uint64_t ttl_ms = call->request.kind == PROTO_SESSION_RENEW ? call->request.body.session_renew.ttl_ms : 0;
+    if (call->in_session && core->session.state != SESSION_OPEN) {
+        core->session.paired = call; /* S7 */
+    }
     if (ttl_ms != 0 && !call->counted) {
         call->counted = true;
         core->session.ttl_ms = ttl_ms;
@@ -230,6 +257,11 @@ void lsc_session_disconnected(struct lsc_core *core)
     struct session *session = &core->session;
     struct lsc_call *const calls[] = {session->opener, session->renewal};
     core->level_at = (struct boot_time){0};
+    session->stray_pair |= session->paired != NULL;
+    session->paired = NULL;
+    if (session->closer != NULL && session->last_release != NULL) {
+        lsc_call_fail(core, session->closer, LOCKSTEP_UNKNOWN, ""); /* it begins again behind the release */
+    }
     session->unheard |= lsc_session_is_opening(core) && !session->adopted && session->opener->place == CALL_SENT;
     for (unsigned i = 0; i < 2; i++) {
         if (calls[i] != NULL && calls[i]->place == CALL_SENT) {
@@ -297,6 +329,7 @@ static void opened(struct lsc_core *core)
 {
     core->session.state = SESSION_OPEN;
     core->session.unheard = false;
+    core->session.paired = NULL;
     core->session.failure = LOCKSTEP_OK;
     tell_openers(core);
 }
@@ -349,6 +382,7 @@ void lsc_session_lose(struct lsc_core *core, enum lockstep_lost_reason reason)
     session->dated = false;
     session->renew_at = BOOT_NEVER;
     session->lost = reason;
+    leave_stray_pair(core);
     core->forgets_ranges = false;
     session->close_result = LOCKSTEP_OK;
     lsc_calls_fail_session(core, LOCKSTEP_SESSION_LOST, core->loss_detail);
@@ -363,6 +397,7 @@ void lsc_session_refused(struct lsc_core *core, struct boot_time now, int result
                    detail[0] == '\0' ? lockstep_result_text(result) : detail);
     session->close_result = result;
     if (lsc_session_is_opening(core)) {
+        leave_stray_pair(core);
         lsc_calls_fail_session(core, result, session->failure_text);
     }
 }
@@ -371,4 +406,7 @@ void lsc_session_closed(struct lsc_core *core, int result)
 {
     core->session.state = SESSION_NONE;
     core->session.close_result = result;
+    if (core->session.last_release != NULL) { /* a limit has kept it back */
+        lsc_call_fail(core, core->session.last_release, LOCKSTEP_UNKNOWN, "");
+    }
 }

@@ -242,7 +242,7 @@ static bool makes_sense(const struct lsc_core *core, const struct lsc_call *call
     case PROTO_SESSION_GET:
         return reply->body.session_list.count == 1;
     case PROTO_LOCK_ACQUIRE:
-        return reply->body.grant.token != 0 && reply->body.grant.holds != 0;
+        return reply->body.grant.token != 0 && reply->body.grant.holds != 0 && call != core->session.paired;
     case PROTO_LOCK_EXTEND:
         return reply->body.grant.token == call->request.body.lock_extend.token && reply->body.grant.holds != 0;
     default:
@@ -309,6 +309,9 @@ static void on_reply(struct lsc_core *core, struct boot_time now, const struct p
     if (reply->status == PROTO_STATUS_QUEUED && reply->kind == PROTO_LOCK_ACQUIRE) {
         call->limited_since = BOOT_NEVER;
         return; /* it waits; the answer is still to come */
+    }
+    if (call == core->session.opener && reply->status != PROTO_STATUS_OK && reply->status != PROTO_STATUS_UNAVAILABLE) {
+        lsc_call_unpair(core);
     }
     switch (row->next) {
     case PROTO_NEXT_ASKS_NEXT_LEADER:

@@ -124,7 +124,8 @@ struct lsc_call *lsc_release(struct lsc_core *core, struct boot_time now, struct
         return answer_at_once(was_held ? ended : LOCKSTEP_NOT_HELD, user, done);
     }
     struct proto_request request = lsc_release_of(hold->grant);
-    return start(core, now, lsc_call_create(core, now, &request, hold->grant), user, done);
+    core->session.last_release = lsc_call_create(core, now, &request, hold->grant);
+    return start(core, now, core->session.last_release, user, done);
 }
 
 void lsc_hold_free(struct lsc_core *core, struct boot_time now, struct lsc_hold *hold)

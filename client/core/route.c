@@ -7,7 +7,8 @@
  * The leader is found by hints: a node that does not lead names the one that does. A hint is followed at once, unless its
  * address has just failed or hints begin to go in circles; else the addresses are tried in turn with backoff. A node that is
  * in the midst of an election knows no leader to name, and is the first to learn of one: it is not left at once, since
- * it tells (leader.moved), and clients that wait cost it nothing, unlike clients that come back.
+ * it tells (leader.moved), and clients that wait cost it nothing, unlike clients that come back. A follower may also relay
+ * to the leader (route_relay.c).
  *
  * A dead connection is noticed by silence, not by TCP: while something is awaited and nothing is heard for a heartbeat, a
  * ping goes out; after another silent heartbeat the connection is given up. Both together are a sixth of the session's
@@ -31,6 +32,7 @@ static void leave(struct lsc_core *core, struct boot_time now)
 {
     struct route *route = &core->route;
     route->leads = false;
+    route->relay = (struct route_relay){0};
     route->pinged = false;
     route->node_id = 0;
     route->leader_id = 0;
@@ -60,11 +62,14 @@ static bool is_avoided(const struct route *route, struct boot_time now, const ch
 static void next_address(struct lsc_core *core, struct boot_time now)
 {
     struct route *route = &core->route;
-    route->next = (route->next + 1) % route->addresses_count;
-    if (is_avoided(route, now, route->addresses[route->next])) {
+    route->target = lsc_relay_detour(route, now);
+    if (route->target == NULL) {
         route->next = (route->next + 1) % route->addresses_count;
+        if (is_avoided(route, now, route->addresses[route->next])) {
+            route->next = (route->next + 1) % route->addresses_count;
+        }
+        route->target = route->addresses[route->next];
     }
-    route->target = route->addresses[route->next];
     retry_after(core, now, backoff_ms(route->attempt, lsc_random(core)));
     route->attempt++;
 }
@@ -145,6 +150,8 @@ static void note_failure(struct lsc_core *core, struct boot_time now, int result
 static void fail(struct lsc_core *core, struct boot_time now, int result, const char *why)
 {
     struct route *route = &core->route;
+    route->doubted |= route->state == ROUTE_READY ? 0 : lsc_route_bit(route, route->target);
+    route->last_reached = route->last_reached == route->target ? NULL : route->last_reached;
     route->avoid = route->target;
     route->avoid_until = boot_after(now, ROUTE_AVOID_MS);
     leave(core, now);
@@ -188,6 +195,12 @@ static const char *worth_following(struct route *route, struct boot_time now, ui
     return is_avoided(route, now, hint) ? NULL : hint;
 }
 
+/* The connected node can relay, and the leader's address may lead nowhere. */
+static bool prefers_relay(const struct route *route, struct boot_time now, const char *hint)
+{
+    return (route->features & PROTO_FEATURE_RELAY) != 0 && !lsc_route_trusts(route, now, hint);
+}
+
 void lsc_route_moved(struct lsc_core *core, struct boot_time now, uint64_t leader_id, struct proto_bytes address)
 {
     struct route *route = &core->route;
@@ -196,6 +209,9 @@ void lsc_route_moved(struct lsc_core *core, struct boot_time now, uint64_t leade
     }
     bool elsewhere = leader_id != 0 && leader_id != route->node_id;
     const char *hint = worth_following(route, now, leader_id, address);
+    /* A leader that knows no successor is probably cut off from the others. */
+    bool stays = route->leads && (elsewhere || route->relay.active) && route->redirects < ROUTE_REDIRECTS_MAX;
+    hint = stays && prefers_relay(route, now, hint) ? route->target : hint;
     (void)snprintf(route->failure_text, sizeof(route->failure_text), "%.255s does not lead and %s%.200s", route->target,
                    elsewhere ? "sends clients to " : "knows no leader",
                    !elsewhere ? "" : route->hinted == NULL ? "a node without an address" : route->hinted);
@@ -242,7 +258,9 @@ static void start(struct lsc_core *core, struct boot_time now)
     struct route *route = &core->route;
     if (route->target == NULL) {
         /* The first attempt of all: not every client begins with the first endpoint. */
-        route->next = (unsigned)(lsc_random(core) % route->configured_count);
+        uint64_t bits = lsc_random(core);
+        route->connection_number = bits & ~(uint64_t)UINT32_MAX;
+        route->next = (unsigned)(bits % route->configured_count);
         route->target = route->addresses[route->next];
     }
     route->state = ROUTE_CONNECTING;
@@ -271,6 +289,9 @@ static void ready(struct lsc_core *core, struct boot_time now, const struct prot
     struct route *route = &core->route;
     route->state = ROUTE_READY;
     route->version = hello->version;
+    route->features = hello->features;
+    route->doubted &= ~lsc_route_bit(route, route->target);
+    route->last_reached = route->target;
     route->formation_id = hello->formation_id;
     route->node_id = hello->node_id;
     route->heartbeat_ms = hello->heartbeat_ms;
@@ -285,8 +306,9 @@ void lsc_route_told(struct lsc_core *core, struct boot_time now, uint64_t leader
         return;
     }
     if (!route->leads) {
+        route->features |= (route->features & PROTO_FEATURE_RELAY) != 0 ? PROTO_FEATURE_RELAY_READY : 0U;
         take_hint(core, now, leader_id, address);
-    } else if (leader_id == 0 || leader_id != route->node_id) {
+    } else if (leader_id == 0 || leader_id != route->leader_id) {
         lsc_route_moved(core, now, leader_id, address);
     }
 }
@@ -344,6 +366,7 @@ void lsc_route_served(struct lsc_core *core)
     }
     route->attempt = 0;
     route->redirects = 0;
+    route->detours = 0;
     route->lost_at = BOOT_NEVER;
     route->failure = LOCKSTEP_UNREACHABLE;
     route->failure_streak = 0;
@@ -426,7 +449,7 @@ static void go_to_leader(struct lsc_core *core, struct boot_time now)
     memcpy(address, route->leader_address, sizeof(address));
     struct proto_bytes bytes = {(const uint8_t *)address, (uint32_t)strlen(address)};
     bool patient = boot_reached(now, route->due);
-    if (!patient && worth_following(route, now, route->leader_id, bytes) == NULL) {
+    if (!patient && (worth_following(route, now, route->leader_id, bytes) == NULL || prefers_relay(route, now, address))) {
         return;
     }
     route->attempt = patient ? 0 : route->attempt; /* that was wait enough */
@@ -460,6 +483,16 @@ void lsc_route_settle(struct lsc_core *core, struct boot_time now)
     if (route->state == ROUTE_READY && !lsc_formation_admits(core, route->formation_id)) {
         drop(core, now, LOCKSTEP_UNREACHABLE, "the cluster was restored, and the node belongs to the formation before that");
     }
+    if (route->state == ROUTE_READY && leader_is_elsewhere(core)) {
+        lsc_relay_consider(core, now);
+    }
+    const char *direct = route->relay.active ? lsc_relay_settle(core, now) : NULL;
+    if (direct != NULL) {
+        core->output.close(core->output.ctx);
+        leave(core, now);
+        route->target = direct;
+        retry_after(core, now, 0);
+    }
     if (route->state == ROUTE_READY && is_time_to_leave(core, now)) {
         go_to_leader(core, now);
     }
@@ -477,7 +510,7 @@ void lsc_route_settle(struct lsc_core *core, struct boot_time now)
 static struct boot_time ready_deadline(const struct lsc_core *core)
 {
     if (!leader_is_elsewhere(core)) {
-        return silence_due(core);
+        return boot_earlier(silence_due(core), lsc_relay_deadline(core));
     }
     return serves_here(core) ? boot_earlier(core->route.due, silence_due(core)) : core->route.due;
 }

@@ -40,6 +40,16 @@ void lsc_route_done(struct lsc_core *core)
     }
 }
 
+uint32_t lsc_route_bit(const struct route *route, const char *address)
+{
+    for (unsigned i = 0; address != NULL && i < route->addresses_count; i++) {
+        if (strcmp(route->addresses[i], address) == 0) {
+            return UINT32_C(1) << i;
+        }
+    }
+    return 0;
+}
+
 /* A place for another address; if there is none, that of the hint which was learned longest ago. Nodes that get new addresses
  * all the time must not use up the places. */
 static unsigned room_for(struct route *route)
@@ -76,6 +86,8 @@ const char *lsc_route_learn(struct route *route, struct proto_bytes address)
         unsigned at = room_for(route);
         route->hinted = route->hinted == route->addresses[at] ? NULL : route->hinted;
         route->full &= ~(UINT32_C(1) << at);
+        route->last_reached = route->last_reached == route->addresses[at] ? NULL : route->last_reached;
+        route->doubted |= UINT32_C(1) << at;
         free(route->addresses[at]);
         free(route->failures[at]);
         route->addresses[at] = copy;

@@ -663,6 +663,7 @@ struct lockstep_node_details {
     bool joins;                 /**< it gets the data, and does not vote yet: see lockstep_cluster_change() */
     bool outdated;              /**< it came back with an old copy of its data directory, and is to be replaced */
     uint32_t joined_percent;    /**< how much of the data it has, if it joins and the leader answered; else 0 */
+    uint64_t relayed_count;     /**< clients that it relays to the leader */
 };
 struct lockstep_cluster_status {
     uint64_t cluster_id;
@@ -841,6 +842,10 @@ LOCKSTEP_EXPORT int lockstep_async_create(struct uv_loop_s *loop, const struct l
  * release them. In a child process, call uv_loop_fork() and then this function before the loop runs again: it closes the
  * child's descriptors, and `cb` gets LOCKSTEP_INVALID. The parent's session continues. */
 LOCKSTEP_EXPORT void lockstep_async_close(struct lockstep_async *async, lockstep_done_cb cb, void *arg);
+/** As lockstep_async_close(), but the last lockstep_async_release() still gets its result, within its own timeout and
+ * before `cb`. Call both in a row: they share one round trip and one log entry. If the connection broke during the
+ * client's first acquire, a session without locks is left to expire. */
+LOCKSTEP_EXPORT void lockstep_async_close_after_release(struct lockstep_async *async, lockstep_done_cb cb, void *arg);
 /** As lockstep_async_close(), but the session and its locks remain until their deadline. LOCKSTEP_OK: the cluster has
  * answered all earlier releases. */
 LOCKSTEP_EXPORT void lockstep_async_detach(struct lockstep_async *async, lockstep_done_cb cb, void *arg);
