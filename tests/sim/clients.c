@@ -79,12 +79,13 @@ static void out_random(void *ctx, void *data, size_t size)
     }
 }
 
-/* Nobody answers: the first lock of a life is held back for as long as it may be. */
+/* Only the leader's probe is answered: the first lock of a life is held back for as long as it may be. */
 static void out_greet(void *ctx, const char *address, unsigned round)
 {
-    (void)ctx;
-    (void)address;
-    (void)round;
+    struct client *client = ctx;
+    if (round == 0) {
+        (void)snprintf(client->probed, sizeof(client->probed), "%s", address);
+    }
 }
 
 static void out_hold_lost(void *ctx, void *user, enum lockstep_lost_reason reason, const char *detail)
@@ -221,6 +222,10 @@ static void leave(struct client *client)
     client->close_due = boot_after(client_now(client), CLOSE_MS_MAX);
     if (client->keep_session) {
         bequeath(client);
+    } else if (sim_chance(&sim->random_relays, 3)) {
+        lsc_core_await_release(client->core);
+        client->session_closing = 0; /* it may be left to expire */
+        client->close_due = boot_after(client->close_due, client->timeout_ms);
     }
     for (unsigned i = 0; i < client->slots_count; i++) {
         client->slots[i].hold.released = true; /* nobody is certain of anything after a close */
@@ -494,11 +499,23 @@ void client_connected(struct sim *sim, unsigned number)
     }
 }
 
+static void answer_probe(struct client *client)
+{
+    if (client->probed[0] != '\0') {
+        struct lsc_greeting greeting = {.address = client->probed,
+                                        .node_id = network_probe(client->sim, client->number, client->probed)};
+        lsc_formation_ids(client->core, &greeting.formation_id, &greeting.replaced_formation_id);
+        lsc_core_greeted(client->core, client_now(client), &greeting);
+        client->probed[0] = '\0';
+    }
+}
+
 void client_received(struct sim *sim, unsigned number, const void *data, size_t size)
 {
     struct client *client = client_of(sim, number);
     if (hears(client)) {
         lsc_core_received(client->core, client_now(client), data, size);
+        answer_probe(client);
         heard(client);
     }
 }

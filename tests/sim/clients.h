@@ -68,6 +68,7 @@ struct client {
     uint64_t session_known; /* that the oracle was told of */
     uint64_t session_closing;
     unsigned lives;
+    char probed[24]; /* the address whose answer comes with the next bytes; "": none */
     unsigned admin_left;
     unsigned progress; /* operations that ended well since it is calm */
     bool sweeps; /* the one that takes away what is left on keys, in the end */

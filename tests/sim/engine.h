@@ -70,6 +70,13 @@ uint64_t peers_due(const struct sim *sim);
 bool peers_receive(struct sim_node *node);
 uint64_t peers_receive_due(const struct sim_node *node);
 
+/* ---- relays.c; the functions of peers.c include these ---- */
+
+void relays_attach(struct sim_node *node);
+void relays_node_ended(struct sim_node *node);
+bool relays_receive(struct sim_node *node);
+uint64_t relays_receive_due(const struct sim_node *node);
+
 /* ---- network.c ---- */
 
 void network_free(struct sim *sim);
@@ -88,6 +95,8 @@ void network_node_read_on(void *ctx, uint64_t connection);
 void network_node_close(struct sim_node *node, uint64_t connection);
 /* Faults. */
 void network_break(struct sim *sim, unsigned client);
+/* The clients with a bit in `clients` cannot reach the node; counts like peers_cut(). */
+void network_block(struct sim *sim, unsigned node, uint64_t clients, bool block);
 void network_silence(struct sim *sim, unsigned client, bool silent);
 /* What is on its way and what follows arrives then at the earliest, also if the connection has been given up meanwhile. */
 void network_delay(struct sim *sim, unsigned client, bool to_node, uint64_t until_us);

@@ -171,7 +171,14 @@ void network_connect(struct sim *sim, unsigned client, const char *address)
     connection->due_us = sim->now_us + 2 * engine_delay(sim, &sim->random_network, 0);
     connection->silent =
         !sim->calm && sim_chance(&sim->random_network, 64); /* its packets are dropped somewhere */
+    connection->silent |= sim->blocks[connection->node][client] > 0;
     proto_buffer_init(&connection->in, 2 * PROTO_FRAME_BODY_BYTES_MAX);
+}
+
+uint64_t network_probe(const struct sim *sim, unsigned client, const char *address)
+{
+    unsigned node = node_of_address(sim, address);
+    return node_runs(&sim->nodes[node]) && sim->blocks[node][client] == 0 ? node + 1 : 0;
 }
 
 void network_send(struct sim *sim, unsigned client, const void *data, size_t size)
@@ -334,6 +341,20 @@ void network_silence(struct sim *sim, unsigned client, bool silent)
         connection->due_us = sim->now_us;
     } else {
         network_break(sim, client); /* bytes are missing: TCP would not go on with the next ones */
+    }
+}
+
+void network_block(struct sim *sim, unsigned node, uint64_t clients, bool block)
+{
+    for (unsigned client = 0; client < sim->clients_count; client++) {
+        const struct sim_connection *connection = of_client(sim, client);
+        if ((clients >> client & 1) == 0) {
+            continue;
+        }
+        sim->blocks[node][client] = block ? sim->blocks[node][client] + 1 : sim->blocks[node][client] - 1;
+        if (connection != NULL && connection->node == node) {
+            network_silence(sim, client, sim->blocks[node][client] > 0);
+        }
     }
 }
 

@@ -226,10 +226,7 @@ static void to_status(void *ctx, struct replica_status *ret_status)
 static bool to_send(void *ctx, uint64_t connection, const void *frame, size_t size)
 {
     struct sim_node *node = ctx;
-    if (levels_is_admin(connection)) {
-        return true;
-    }
-    return !node->zombie && network_node_send(node, connection, frame, size);
+    return levels_is_admin(connection) || (!node->zombie && network_node_send(node, connection, frame, size));
 }
 
 static bool is_slow(void *ctx, uint64_t connection)
@@ -277,6 +274,7 @@ static void core_open(struct sim_node *node)
     options.fence_above = facts_fence_above(node);
     options.formation_id = 1 + node->sim->options.seed;
     node->core = core_create(&options, &replica, &output);
+    relays_attach(node);
 }
 
 /* ---- a process's life ---- */

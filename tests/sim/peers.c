@@ -70,6 +70,7 @@ static void stream_drop(struct sim_node *from, struct sim_stream *stream)
 /* The others notice in a while that it is gone, even if another process takes its place. */
 void peers_node_ended(struct sim_node *node)
 {
+    relays_node_ended(node);
     struct sim *sim = node->sim;
     for (unsigned i = 0; i < sim->nodes_count; i++) {
         struct sim_stream *out = &sim->streams[node->place][i];
@@ -204,7 +205,7 @@ static void deliver(struct sim_node *from, struct sim_node *to, struct sim_strea
 bool peers_receive(struct sim_node *node)
 {
     struct sim *sim = node->sim;
-    bool any = false;
+    bool any = relays_receive(node);
     for (unsigned a = 0; a < sim->nodes_count; a++) {
         struct sim_stream *stream = &sim->streams[a][node->place];
         while (deliver_due(sim, stream, node->place) <= sim->now_us) {
@@ -218,7 +219,7 @@ bool peers_receive(struct sim_node *node)
 uint64_t peers_receive_due(const struct sim_node *node)
 {
     const struct sim *sim = node->sim;
-    uint64_t due = SIM_NEVER;
+    uint64_t due = relays_receive_due(node);
     for (unsigned a = 0; a < sim->nodes_count; a++) {
         uint64_t one = deliver_due(sim, &sim->streams[a][node->place], node->place);
         due = one < due ? one : due;

@@ -52,9 +52,9 @@ void command_print_counts(const struct sim_counts *counts)
 #undef X
     };
     (void)printf("operations %" PRIu64 ", outcome unknown %" PRIu64 ", grants %" PRIu64 ", waits %" PRIu64
-                 ", losses %" PRIu64 ", expiries %" PRIu64 ", reads %" PRIu64 "\n",
+                 ", losses %" PRIu64 ", expiries %" PRIu64 ", reads %" PRIu64 ", relayed %" PRIu64 "\n",
                  counts->operations, counts->unknown, counts->grants, counts->waits, counts->losses,
-                 counts->expiries, counts->reads);
+                 counts->expiries, counts->reads, counts->relayed);
     (void)printf("entries %" PRIu64 " applied %" PRIu64 " times, leaders %" PRIu64 ", restarts %" PRIu64
                  ", snapshots %" PRIu64 " taken, %" PRIu64 " installed, looks at certain holds %" PRIu64
                  ", simulated %" PRIu64 ".%03u s\n",

@@ -8,6 +8,7 @@
  *   facts.c     which program it runs, and its wall clock
  *   levels.c    feature levels: who can read what is written, and when the cluster is upgraded
  *   peers.c     streams between nodes                    (the seam link.h)
+ *   relays.c    streams for relayed clients
  *   network.c   connections between clients and nodes
  *   storm.c     the plan of faults, drawn from the seed, and what each does
  *   clients.c   the clients' lives: what they ask for, when they crash, pause and come back
@@ -80,6 +81,7 @@ enum sim_fault_kind {
     X(ROT, "rot", "a byte on a node's disk rots while it is down")                                    \
     X(TRANSFER, "transfer", "a node is asked to end (SIGTERM)")                                       \
     X(UPGRADE, "upgrade", "nodes get the later program one by one, then the cluster its feature level") \
+    X(FIREWALL, "firewall", "some or all clients cannot reach a node, which the other nodes reach")   \
     X(CLIENT_CUT, "client-cut", "clients' connections break")                                         \
     X(CLIENT_SILENCE, "client-silence", "clients' connections swallow what is sent")                  \
     X(CLIENT_LATE, "client-late",                                                                     \
@@ -101,6 +103,7 @@ struct sim_counts {
     uint64_t applies; /* on any node */
     uint64_t snapshots_taken, snapshots_installed, restarts, elections;
     uint64_t certain_looks;
+    uint64_t relayed; /* messages */
     uint64_t faults[SIM_FAULT_KINDS_COUNT];
     uint64_t virtual_ms;
     uint64_t fingerprint; /* of everything that happened: equal for equal options */
@@ -137,6 +140,21 @@ struct sim_stream {
     uint64_t change_us; /* next: connect, or notice the cut */
     uint64_t extra_us;  /* slower than others by up to this */
     struct simulated_frames frames;
+};
+
+/* relays.c */
+struct sim_relay_end {
+    struct sim_node *node;
+    bool open;
+    uint64_t connects_us; /* 0: it has */
+    uint64_t ends_us;
+    struct simulated_frames frames; /* on their way to it */
+};
+struct sim_relay {
+    struct sim_relay *next;
+    uint64_t number;
+    bool broken;
+    struct sim_relay_end ends[2]; /* the follower's, the leader's */
 };
 
 /* network.c: one direction of a connection between a client and a node */
@@ -228,6 +246,9 @@ struct sim {
     unsigned nodes_count;
     struct sim_node nodes[SIM_NODES_MAX];
     struct sim_stream streams[SIM_NODES_MAX][SIM_NODES_MAX];
+    struct sim_relay *relays;
+    uint64_t last_relay;
+    unsigned blocks[SIM_NODES_MAX][SIM_CLIENTS_MAX]; /* faults that keep a client from a node */
     unsigned delay_min_us, delay_max_us; /* of messages, when nothing is wrong */
     struct sim_connection *connections;
     unsigned connections_count; /* places in use */
@@ -246,7 +267,7 @@ struct sim {
     bool calm;             /* the storm is over */
     /* streams of chance (W2) */
     uint64_t random_peers, random_network, random_nodes, random_clients, random_storm, random_looks,
-        random_ends, random_settings, random_facts;
+        random_ends, random_settings, random_facts, random_relays;
     struct sim_oracle *oracle;
     struct sim_clients *clients;
     struct sim_storm *storm;
@@ -284,6 +305,8 @@ bool sim_planted(const struct sim *sim, const char *name);
 
 /* Connect the client to "nodeN:7000"; ends in client_connected() or client_disconnected(), never at once. */
 void network_connect(struct sim *sim, unsigned client, const char *address);
+/* The id of the node that would answer the client at this address now; 0: none. */
+uint64_t network_probe(const struct sim *sim, unsigned client, const char *address);
 void network_send(struct sim *sim, unsigned client, const void *data, size_t size);
 /* The client drops its connection or its attempt: it hears no more of it; the node will. */
 void network_close(struct sim *sim, unsigned client);

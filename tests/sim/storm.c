@@ -58,6 +58,7 @@ static bool has_duration(enum sim_fault_kind kind)
     case SIM_SLOW_DISK:
     case SIM_FULL_DISK:
     case SIM_UNMOUNTED:
+    case SIM_FIREWALL:
     case SIM_CLIENT_SILENCE:
         return true;
     default:
@@ -78,7 +79,7 @@ static uint64_t duration(uint64_t *random)
 static bool is_cut(enum sim_fault_kind kind)
 {
     return kind == SIM_ISOLATE || kind == SIM_SPLIT || kind == SIM_ONE_WAY || kind == SIM_PAUSE ||
-           kind == SIM_SUSPEND;
+           kind == SIM_SUSPEND || kind == SIM_FIREWALL;
 }
 
 static struct fault fault_draw(const struct sim *sim, uint64_t *random, enum sim_fault_kind kind,
@@ -339,6 +340,9 @@ static void hold(struct sim *sim, struct fault *fault, bool on)
         break;
     case SIM_UNMOUNTED:
         unmount(sim, on);
+        break;
+    case SIM_FIREWALL:
+        network_block(sim, fault->a, fault->detail % 3 == 0 ? fault->detail : UINT64_MAX, on);
         break;
     case SIM_CLIENT_SILENCE:
         network_silence(sim, fault->a, on);

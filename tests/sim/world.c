@@ -227,6 +227,7 @@ static struct sim *create(const struct sim_options *options)
     sim->random_settings = stream_of(options->seed, 9);
     sim->upgrade_us = sim->replace_us = SIM_NEVER;
     sim->random_facts = stream_of(options->seed, 10);
+    sim->random_relays = stream_of(options->seed, 11);
     unsigned nodes = sim_chance(&settings, 3) ? 5 : 3;
     nodes = sim_chance(&sim->random_settings, 20) ? 1 : nodes;
     unsigned clients = 3 + (unsigned)simulated_random(&settings, 14);
