@@ -16,13 +16,14 @@ lockstep_fuzzer(node SOURCES node.c choose.c ../unit/node/test_core_harness.c
     LINK lockstep_core PkgConfig::cmocka CORPUS corpus/node)
 lockstep_fuzzer(restore SOURCES restore.c LINK lockstep_fsm lockstep_protocol PkgConfig::lz4 PkgConfig::xxhash
     CORPUS corpus/restore)
+lockstep_fuzzer(relayed SOURCES relayed.c LINK relay_fixture CORPUS corpus/relayed)
 lockstep_fuzzer(wire SOURCES wire.c LINK lockstep_replica lockstep_protocol PkgConfig::raft CORPUS corpus/wire)
 lockstep_fuzzer(storage SOURCES storage.c ../unit/replica/fake_disk.c ../unit/replica/fake_disk_files.c
     LINK lockstep_storage lockstep_protocol lockstep_test_tools PkgConfig::xxhash CORPUS corpus/storage)
 
 # All of them, for a build of nothing else.
 add_custom_target(fuzz_targets DEPENDS fuzz_certificate
-    fuzz_http fuzz_rules
+    fuzz_http fuzz_rules fuzz_relayed
     fuzz_message fuzz_entry fuzz_config fuzz_client fuzz_node fuzz_restore fuzz_wire fuzz_storage)
 
 # In a fuzz build: each target for a few seconds, from a copy of its corpus.

@@ -124,21 +124,31 @@ static struct proto_cluster_reply cluster(struct input *input)
 }
 
 /* tidy: long because each shape of a reply has a case. */
+static void fill_session(struct input *input, const struct proto_request *request, struct proto_reply *reply)
+{
+    reply->body.session.session_id = number(input, request->session_id == 0 ? 7 : request->session_id);
+    reply->body.session.ttl_ms = number(input, 3000);
+    reply->body.session.deadline.ms = deadline(input, reply->time.ms);
+    reply->body.session.resumed = input_below(input, 2) == 1;
+}
+
+static void fill_grant(struct input *input, const struct proto_request *request, struct proto_reply *reply)
+{
+    reply->body.grant.token = number(input, request->id);
+    reply->body.grant.fence = number(input, reply->body.grant.token);
+    reply->body.grant.holds = input_below(input, 4);
+    reply->body.grant.deadline.ms = deadline(input, reply->time.ms);
+}
+
 static void fill_body(struct input *input, const struct proto_request *request, struct proto_reply *reply)
 {
     union proto_reply_body *body = &reply->body;
     switch (reply_shape_of(reply->kind, reply->status)) {
     case REPLY_SESSION:
-        body->session.session_id = number(input, request->session_id == 0 ? 7 : request->session_id);
-        body->session.ttl_ms = number(input, 3000);
-        body->session.deadline.ms = deadline(input, reply->time.ms);
-        body->session.resumed = input_below(input, 2) == 1;
+        fill_session(input, request, reply);
         break;
     case REPLY_GRANT:
-        body->grant.token = number(input, request->id);
-        body->grant.fence = number(input, body->grant.token);
-        body->grant.holds = input_below(input, 4);
-        body->grant.deadline.ms = deadline(input, reply->time.ms);
+        fill_grant(input, request, reply);
         break;
     case REPLY_RELEASE:
         body->release.holds = input_below(input, 4);

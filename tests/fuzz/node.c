@@ -149,7 +149,7 @@ static void step_connect(struct world *world)
     }
     if (how < 0xe0) {
         struct proto_hello_request hello = {PROTO_VERSION_MIN, PROTO_VERSION_MAX, how < 0xd0 ? 77 : how,
-                                            harness_text("fuzz"), 0, {0}};
+                                            harness_text("fuzz"), 0, {0}, 0};
         harness_hello(world->h, world->places[place], &hello);
     }
 }

@@ -235,7 +235,7 @@ static void a_released_client_asks_again(void **state)
     struct proto_reply refusal;
     (void)fill(&writer, &refusal);
     uint64_t released = harness_connect_silent(h);
-    struct proto_hello_request hello = {1, 1, 77, harness_text("test"), 0, {0}};
+    struct proto_hello_request hello = {1, 1, 77, harness_text("test"), 0, {0}, 0};
     struct proto_hello_reply hello_reply;
     harness_hello(h, released, &hello);
     assert_true(harness_take_hello(h, released, &hello_reply));

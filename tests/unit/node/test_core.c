@@ -220,7 +220,7 @@ static void hello_names_the_node_and_where_the_leader_is(void **state)
     struct harness *h = *state;
     harness_follow(h, 2);
     uint64_t c = harness_connect_silent(h);
-    struct proto_hello_request hello = {1, 5, 0, harness_text("a \"quoted\" agent"), 0, {0}};
+    struct proto_hello_request hello = {1, 5, 0, harness_text("a \"quoted\" agent"), 0, {0}, 0};
     harness_hello(h, c, &hello);
     struct proto_hello_reply reply;
     assert_true(harness_take_hello(h, c, &reply));
@@ -250,9 +250,9 @@ static void expect_hello_refused(struct harness *h, const struct proto_hello_req
 static void hello_refuses_another_cluster_and_unknown_versions(void **state)
 {
     struct harness *h = *state;
-    expect_hello_refused(h, &(struct proto_hello_request){1, 1, 78, harness_text("x"), 0, {0}},
+    expect_hello_refused(h, &(struct proto_hello_request){1, 1, 78, harness_text("x"), 0, {0}, 0},
                          PROTO_STATUS_WRONG_CLUSTER);
-    expect_hello_refused(h, &(struct proto_hello_request){3, 9, 77, harness_text("x"), 0, {0}},
+    expect_hello_refused(h, &(struct proto_hello_request){3, 9, 77, harness_text("x"), 0, {0}, 0},
                          PROTO_STATUS_UNSUPPORTED);
 }
 

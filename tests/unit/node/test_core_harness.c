@@ -347,7 +347,7 @@ void harness_hello(struct harness *h, uint64_t connection, const struct proto_he
 uint64_t harness_connect(struct harness *h)
 {
     uint64_t connection = harness_connect_silent(h);
-    struct proto_hello_request hello = {PROTO_VERSION_MIN, PROTO_VERSION_MAX, 77, harness_text("test"), 0, {0}};
+    struct proto_hello_request hello = {PROTO_VERSION_MIN, PROTO_VERSION_MAX, 77, harness_text("test"), 0, {0}, 0};
     harness_hello(h, connection, &hello);
     struct proto_hello_reply reply;
     assert_true(harness_take_hello(h, connection, &reply));
