@@ -247,6 +247,7 @@ LOCKSTEP_EXPORT uint64_t lockstep_session_id(struct lockstep_client *client);
  * new
  *                TTL. A shorter TTL does not move the current deadline back.
  * @return LOCKSTEP_OK          the session lasts at least its TTL from now.
+ *         LOCKSTEP_DENIED      the quota ttl-max is shorter. An open session was renewed for that time.
  *         LOCKSTEP_SESSION_LOST it has ended.
  *         LOCKSTEP_UNKNOWN     no answer in time: it may have been renewed.
  *         LOCKSTEP_UNREACHABLE, LOCKSTEP_INVALID, …
