@@ -28,7 +28,9 @@ void node_measure(void *ctx, struct metrics *metrics)
     struct connections_counts connections;
     connections_counts(node->connections, &connections);
     metrics->connections[0] = connections.open;
-    metrics->connections_refused_total[0] = connections.refused;
+    struct core_counts counts;
+    core_counts(node->core, &counts);
+    metrics->connections_refused_total[0] = connections.refused + counts.spare_refused;
 
     struct certificates_facts tls = certificates_facts(node->certificates);
     metrics->has_certificates = node->certificates != NULL;

@@ -67,6 +67,7 @@ bool admission_spare(struct core *core, struct core_connection *connection, stru
     struct proto_reply reply = {.kind = request.message.kind, .id = request.message.id, .status = PROTO_STATUS_OVERLOADED};
     answer_refusal(core, reply.status, detail, RETRY_MS, &reply.body.refusal);
     core->requests.refused++;
+    core->connections.spare_refused++;
     answer_reply(core, connection, &reply);
     core_connection_end(core, connection, "connections-max is reached");
     return false;

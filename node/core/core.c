@@ -397,5 +397,6 @@ void core_counts(const struct core *core, struct core_counts *ret_counts)
         .reads = core->reads.answered,
         .refused = core->requests.refused,
         .events_sent = core->events_sent,
+        .spare_refused = core->connections.spare_refused,
     };
 }

@@ -191,6 +191,7 @@ bool core_drained(const struct core *core);
 
 struct core_counts {
     uint64_t connections, requests_in_flight, waits, entries_proposed, commands_proposed, reads, refused, events_sent;
+    uint64_t spare_refused; /* connections of a full node that were closed after their first request */
 };
 void core_counts(const struct core *core, struct core_counts *ret_counts);
 /* The shell counts here, too. */

@@ -79,6 +79,7 @@ struct core_connections {
     struct core_connection *ungreeted_first;
     struct core_connection *ungreeted_last;
     uint64_t arrivals;
+    uint64_t spare_refused;
     uint64_t placed_count; /* those that count for connections_max */
 };
 

@@ -259,6 +259,7 @@ void hostile_hello(struct input *input, struct proto_hello_reply *ret_hello)
     uint8_t how = input_byte(input);
     *ret_hello = (struct proto_hello_reply){
         .version = 1 + how % PROTO_VERSION_MAX, .cluster_id = CLUSTER_ID, .node_id = 1 + how % 3, .heartbeat_ms = 1000};
+    ret_hello->features = how >> 2 & 7U;
     if (how >= 0xf0) {
         ret_hello->status = (enum proto_status)input_below(input, PROTO_STATUS_TOO_MANY_HOLDS + 1);
         ret_hello->detail = text("no");
