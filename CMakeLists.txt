@@ -55,6 +55,7 @@ if(LOCKSTEP_TESTS)
         tests/unit/node
         tests/unit/client
         tests/unit/cli
+        tests/unit/relay
         tests/scenarios
         tests/model
         tests/sim

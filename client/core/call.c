@@ -348,6 +348,7 @@ void lsc_call_unpair(struct lsc_core *core)
 {
     struct lsc_call *call = core->session.paired;
     core->session.paired = NULL;
+    core->session.pair_sent = false;
     if (call != NULL && call->abandoned) {
         lsc_call_fail(core, call, LOCKSTEP_CANCELLED, "");
     } else if (call != NULL) {
@@ -358,7 +359,7 @@ void lsc_call_unpair(struct lsc_core *core)
 /* An earlier copy of it may have succeeded, together with the close that has ended the session. */
 static bool may_have_closed(const struct lsc_core *core, const struct lsc_call *call)
 {
-    return core->closing && call == core->session.last_release && call->ambiguous;
+    return core->session.close_sent && call == core->session.last_release && call->ambiguous;
 }
 
 static void fail_in_session(struct lsc_core *core, struct lsc_call *call, const struct lsc_outcome *outcome)

@@ -362,7 +362,7 @@ static bool lets_session_expire(const struct lsc_core *core)
     const struct session *session = &core->session;
     const struct lsc_call *release = session->last_release;
     unsigned harmless = (release != NULL ? 1U : 0U) + (session->renewal != NULL ? 1U : 0U);
-    if (!session->awaits_release || !session->stray_pair || session->shared || core->session_calls > harmless) {
+    if (!session->awaits_release || !session->stray_pair || core->session_calls > harmless) {
         return false;
     }
     for (const struct lsc_grant *grant = core->grants; grant != NULL; grant = grant->next) {

@@ -153,7 +153,8 @@ struct route {
     uint64_t connection_number; /* of the last hello */
     uint64_t features;          /* of the last node that accepted one */
     uint32_t doubted;           /* one bit for each address whose last attempt failed, or that a node has only named */
-    const char *last_reached;   /* the last address that accepted a hello, unless it has failed since; or NULL */
+    const char *last_reached;   /* the last address that accepted a hello, unless it has failed since; or NULL. The end of a
+                                 * relay does not count: it may be the leader's fault */
     unsigned detours;           /* since a leader has answered */
     char *addresses[ROUTE_ADDRESSES_MAX];
     unsigned addresses_count;
@@ -233,8 +234,10 @@ struct session {
     bool resuming;            /* `opener` takes it up on another connection */
     bool unheard;             /* it may have been opened: an answer was lost with its connection */
     struct lsc_call *paired;  /* S7: the acquire that was sent with `opener`, until that is answered; or NULL */
+    bool pair_sent;           /* as `paired`, but also if the acquire has ended meanwhile */
     bool stray_pair;          /* S8 */
     struct lsc_call *last_release; /* of a caller, until it ends; or NULL */
+    bool close_sent;
     bool awaits_release;           /* lsc_core_await_release() */
     struct lsc_call *renewal; /* the renewal that is under way by itself, or NULL */
     struct lsc_call *closer;  /* session.close, or NULL */

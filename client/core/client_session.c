@@ -94,7 +94,7 @@ bool lsc_session_may_pair(const struct lsc_core *core, const struct lsc_call *ca
 {
     const struct session *session = &core->session;
     return session->id == 0 && lsc_session_is_opening(core) && session->opener->place == CALL_SENT &&
-           !session->opener->ambiguous && session->failure == LOCKSTEP_OK && core->session_calls == 1 &&
+           !session->opener->ambiguous && session->failure == LOCKSTEP_OK && core->session_calls == 1 && !session->pair_sent &&
            call->request.kind == PROTO_LOCK_ACQUIRE && call->request.id == 0 &&
            (core->route.features & PROTO_FEATURE_PAIR) != 0;
 }
@@ -199,7 +199,8 @@ void lsc_session_settle(struct lsc_core *core, struct boot_time now)
     if (session->state == SESSION_ENDED && core->session_calls > 0) {
         lsc_calls_fail_session(core, LOCKSTEP_SESSION_LOST, "");
     }
-    if (session->state == SESSION_NONE && session->opener == NULL && core->session_calls > 0) {
+    bool may_hold = session->stray_pair && session->unheard && core->closing && !core->keep_session; /* S7 */
+    if (session->state == SESSION_NONE && session->opener == NULL && (core->session_calls > 0 || may_hold)) {
         open_session(core, now);
     }
     ask_for_level(core, now);
@@ -243,8 +244,10 @@ void lsc_session_resume(struct lsc_core *core, struct boot_time now)
 void lsc_session_sent(struct lsc_core *core, struct lsc_call *call)
 {
     uint64_t ttl_ms = call->request.kind == PROTO_SESSION_RENEW ? call->request.body.session_renew.ttl_ms : 0;
+    core->session.close_sent |= call == core->session.closer;
     if (call->in_session && core->session.state != SESSION_OPEN) {
         core->session.paired = call; /* S7 */
+        core->session.pair_sent = true;
     }
     if (ttl_ms != 0 && !call->counted) {
         call->counted = true;
@@ -257,7 +260,8 @@ void lsc_session_disconnected(struct lsc_core *core)
     struct session *session = &core->session;
     struct lsc_call *const calls[] = {session->opener, session->renewal};
     core->level_at = (struct boot_time){0};
-    session->stray_pair |= session->paired != NULL;
+    session->stray_pair |= session->pair_sent;
+    session->pair_sent = false;
     session->paired = NULL;
     if (session->closer != NULL && session->last_release != NULL) {
         lsc_call_fail(core, session->closer, LOCKSTEP_UNKNOWN, ""); /* it begins again behind the release */
@@ -330,6 +334,7 @@ static void opened(struct lsc_core *core)
     core->session.state = SESSION_OPEN;
     core->session.unheard = false;
     core->session.paired = NULL;
+    core->session.pair_sent = false;
     core->session.failure = LOCKSTEP_OK;
     tell_openers(core);
 }

@@ -151,7 +151,7 @@ static void fail(struct lsc_core *core, struct boot_time now, int result, const 
 {
     struct route *route = &core->route;
     route->doubted |= route->state == ROUTE_READY ? 0 : lsc_route_bit(route, route->target);
-    route->last_reached = route->last_reached == route->target ? NULL : route->last_reached;
+    route->last_reached = route->last_reached == route->target && !route->relay.active ? NULL : route->last_reached;
     route->avoid = route->target;
     route->avoid_until = boot_after(now, ROUTE_AVOID_MS);
     leave(core, now);

@@ -26,7 +26,8 @@ void lsc_relay_consider(struct lsc_core *core, struct boot_time now)
     struct route *route = &core->route;
     bool is_new = core->session.id == 0 && lsc_session_is_opening(core) && route->redirects == 0;
     bool ready = (route->features & PROTO_FEATURE_RELAY_READY) != 0 && route->leader_id != 0;
-    if (!ready || (!is_new && lsc_route_trusts(route, now, route->leader_address))) {
+    bool circles = route->redirects >= ROUTE_REDIRECTS_MAX; /* the leader's address may lead to a follower */
+    if (!ready || (!is_new && !circles && lsc_route_trusts(route, now, route->leader_address))) {
         return;
     }
     (void)lsc_route_learn(route, proto_text(route->leader_address)); /* in case this node fails */
@@ -50,6 +51,8 @@ void lsc_relay_greeted(struct lsc_core *core, const struct lsc_greeting *greetin
     struct route *route = &core->route;
     if (route->relay.active && greeting->node_id == route->leader_id && greeting->formation_id == route->formation_id) {
         route->relay.direct = lsc_route_learn(route, proto_text(greeting->address));
+    } else if (route->relay.active) {
+        route->doubted |= lsc_route_bit(route, greeting->address);
     }
 }
 
@@ -72,6 +75,9 @@ const char *lsc_relay_detour(struct route *route, struct boot_time now)
     if (route->last_reached != NULL && route->last_reached != route->target) {
         return route->last_reached;
     }
+    if (lsc_route_bit(route, route->target) >> route->configured_count != 0 && route->configured_count == 1) {
+        return route->addresses[0]; /* it may be a load balancer, and all other addresses inner ones */
+    }
     if (route->detours >= ROUTE_DETOURS_MAX) {
         return NULL; /* a doubted address may work again */
     }
@@ -83,6 +89,5 @@ const char *lsc_relay_detour(struct route *route, struct boot_time now)
             return route->addresses[at];
         }
     }
-    /* A single endpoint may be a load balancer. */
-    return route->configured_count == 1 && (route->doubted & 1) == 0 ? route->addresses[0] : NULL;
+    return route->configured_count == 1 ? route->addresses[0] : route->last_reached;
 }

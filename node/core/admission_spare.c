@@ -6,7 +6,8 @@
 #include "node/core/core_state.h"
 #include "node/core/replies.h"
 
-enum { RETRY_MS = 500 };
+/* A client's pause between connections sets the pace. With a longer one here, it would wait on a spare connection. */
+enum { RETRY_MS = 1 };
 
 static bool resumes(const struct core *core, const struct request *request)
 {

@@ -64,7 +64,7 @@ static void say(unsigned greeting, uint64_t formation_id, uint64_t replaced_id)
 {
     const struct world_greeting *to = &world.greetings[greeting];
     lsc_core_greeted(world.core, world.now,
-                     &(struct lsc_greeting){to->address, to->round, formation_id, replaced_id});
+                     &(struct lsc_greeting){to->address, to->round, formation_id, replaced_id, 0});
 }
 
 static void endpoints_that_are_members_are_not_greeted(void **state)

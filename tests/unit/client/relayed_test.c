@@ -106,6 +106,33 @@ static void a_new_leader_at_an_unproven_address_is_reached_through_the_relay(voi
     assert_int_equal(world.address[1], relay);
 }
 
+static void a_lost_relay_is_tried_again_before_addresses_that_have_failed(void **state)
+{
+    (void)state;
+    (void)lsc_session_open(world.core, world.now, &done, world_done);
+    for (unsigned i = 0; i < 2; i++) {
+        world_await_connect(&world);
+        world_refuse(&world);
+    }
+    accept_as(1);
+    open_answered(world_expect(&world, PROTO_SESSION_OPEN));
+    char relay = world.address[1];
+    world_cut(&world);
+    world_await_connect(&world);
+    assert_int_equal(world.address[1], relay);
+}
+
+static void a_close_finds_the_session_of_a_lost_pair(void **state)
+{
+    (void)state;
+    (void)send_pair(9);
+    lsc_core_close(world.core, world.now, false, &other_done, world_done);
+    world_cut(&world);
+    accept_as(9);
+    open_answered(world_expect(&world, PROTO_SESSION_OPEN));
+    (void)world_expect(&world, PROTO_SESSION_CLOSE);
+}
+
 static void a_rejected_open_leaves_no_doubt_about_its_acquire(void **state)
 {
     (void)state;
@@ -146,6 +173,7 @@ static void after_a_lost_pair_the_session_is_left_to_expire(void **state)
 {
     (void)state;
     (void)lock_after_lost_pair();
+    lsc_session_share(world.core); /* as `lockstep lock` does */
     world_reply_ok(&world, release_and_close(), world_cluster_ms(&world));
     world_expect_none(&world);
     assert_int_equal(other_done.count, 1);
@@ -192,6 +220,8 @@ int main(void)
         TEST(a_client_moves_only_to_the_leader_itself),
         TEST(a_move_waits_for_what_cannot_be_repeated),
         TEST(a_new_leader_at_an_unproven_address_is_reached_through_the_relay),
+        TEST(a_lost_relay_is_tried_again_before_addresses_that_have_failed),
+        TEST(a_close_finds_the_session_of_a_lost_pair),
         TEST(a_rejected_open_leaves_no_doubt_about_its_acquire),
         TEST(after_a_lost_pair_the_session_is_left_to_expire),
         TEST(after_a_lost_pair_the_next_session_has_another_secret),

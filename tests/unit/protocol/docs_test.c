@@ -240,14 +240,14 @@ static void heading_and_label(const struct message *message, char *ret_heading, 
     }
 }
 
-/* A message without rows does not show their fields. */
+/* A message without rows does not show their fields. A hello omits `features` if it has none. */
 static bool same_fields(const char *section, const char *message)
 {
     while (*section != '\0') {
         size_t size = strcspn(section, "\n") + 1;
         if (strncmp(section, message, size) == 0) {
             message += size;
-        } else if (strcspn(section, "[") > size) {
+        } else if (strcspn(section, "[") > size && strcmp(section, "features\n") != 0) {
             return false;
         }
         section += size;
