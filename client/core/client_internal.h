@@ -233,9 +233,9 @@ struct session {
     struct lsc_call *opener;  /* session.open, session.get of an adopted one, or NULL */
     bool resuming;            /* `opener` takes it up on another connection */
     bool unheard;             /* it may have been opened: an answer was lost with its connection */
-    struct lsc_call *paired;  /* S7: the acquire that was sent with `opener`, until that is answered; or NULL */
+    struct lsc_call *paired;  /* client_session S7: the acquire that was sent with `opener`, until that is answered; or NULL */
     bool pair_sent;           /* as `paired`, but also if the acquire has ended meanwhile */
-    bool stray_pair;          /* S8 */
+    bool stray_pair;          /* client_session S8 */
     struct lsc_call *last_release; /* of a caller, until it ends; or NULL */
     bool close_sent;
     bool awaits_release;           /* lsc_core_await_release() */
@@ -518,7 +518,7 @@ void lsc_session_closed(struct lsc_core *core, int result);
 /* The connection has ended: what was asked of it is asked anew on the next. */
 void lsc_session_disconnected(struct lsc_core *core);
 bool lsc_session_is_opening(const struct lsc_core *core);
-/* S7 */
+/* client_session S7 */
 bool lsc_session_may_pair(const struct lsc_core *core, const struct lsc_call *call);
 /* It can not be opened or renewed. */
 void lsc_session_refused(struct lsc_core *core, struct boot_time now, int result, const char *detail);

@@ -74,7 +74,7 @@
   (doseq [{:keys [version means bytes]} (of-type "hello-reply")]
     (testing means
       (let [got (protocol/parse-hello (unhex bytes))
-            expected (dissoc (meaning means) :operation)]
+            expected (dissoc (meaning means) :operation :features)] ; this client asks for none
         (is (= expected (select-keys got (keys expected))))
         (is (= (= version 2) (pos? (:formation-id got))))))))
 
