@@ -483,6 +483,7 @@ int driver_create(uv_loop_t *loop, struct client_options *options, struct driver
     driver->options.config.endpoints = driver->options.endpoints; /* the copies in their new place */
     driver->options.config.owner = driver->options.owner;
     driver->options.config.password = driver->password;
+    driver->options.config.secured = driver->options.identity[0] != '\0';
     options->text = options->identity = NULL;
     struct lsc_output output = {driver,      want_connect,  want_send,    want_close,
                                 fill_random, want_greeting, on_hold_lost, on_session_lost,

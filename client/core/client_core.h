@@ -60,6 +60,7 @@ struct lsc_config {
     unsigned endpoints_count;
     const char *owner; /* copied */
     const char *password; /* for the hello, so only with TLS; copied. May be NULL */
+    bool secured;         /* each connection costs a TLS handshake */
     uint64_t cluster_id;
     uint64_t session_ttl_ms;
     uint64_t lock_delay_ms;

@@ -2,7 +2,8 @@
  *
  *  V1  A client takes the relay unless it trusts the leader's address: an endpoint or a proven
  *      address, whose last attempt has not failed. A new session always begins with the relay,
- *      because another connection would take longer.
+ *      because another connection would take longer. So does a session that resumes with TLS, and it
+ *      probes later: after a failover, all clients need a handshake within their leases.
  *  V2  A relayed client greets the leader on a connection of its own: soon after it has connected,
  *      and then every five seconds. It moves only if the leader itself has answered there.
  *  V3  A move changes no result: it waits for requests that cannot be repeated. */
@@ -27,13 +28,15 @@ void lsc_relay_consider(struct lsc_core *core, struct boot_time now)
     bool is_new = core->session.id == 0 && lsc_session_is_opening(core) && route->redirects == 0;
     bool ready = (route->features & PROTO_FEATURE_RELAY_READY) != 0 && route->leader_id != 0;
     bool circles = route->redirects >= ROUTE_REDIRECTS_MAX; /* the leader's address may lead to a follower */
-    if (!ready || (!is_new && !circles && lsc_route_trusts(route, now, route->leader_address))) {
+    bool saves_handshake = core->config.secured && core->session.state == SESSION_OPEN;
+    uint64_t probe_ms = saves_handshake ? PROBE_MS : FIRST_PROBE_MS;
+    if (!ready || (!is_new && !circles && !saves_handshake && lsc_route_trusts(route, now, route->leader_address))) {
         return;
     }
     (void)lsc_route_learn(route, proto_text(route->leader_address)); /* in case this node fails */
     route->leads = true;
     route->relay = (struct route_relay){
-        .active = true, .probe_at = boot_after(now, FIRST_PROBE_MS + lsc_random(core) % FIRST_PROBE_MS)};
+        .active = true, .probe_at = boot_after(now, probe_ms + lsc_random(core) % probe_ms)};
     lsc_session_resume(core, now);
 }
 
