@@ -13,6 +13,18 @@
 #include <stdlib.h>
 #include <string.h>
 
+static int exit_code = EXIT_SUCCESS;
+
+/* Print the database's error, if there is one. */
+static PGresult *checked(PGresult *result)
+{
+    if (PQresultStatus(result) == PGRES_FATAL_ERROR) {
+        fputs(PQresultErrorMessage(result), stderr);
+        exit_code = EXIT_FAILURE;
+    }
+    return result;
+}
+
 /* Run one statement in a transaction that calls the guard first. @return its result; NULL if it has changed nothing. */
 static PGresult *guarded(PGconn *database, struct lockstep_lock *lock, const char *sql, int count,
                          const char *const *values)
@@ -20,9 +32,9 @@ static PGresult *guarded(PGconn *database, struct lockstep_lock *lock, const cha
     char fence[21];
     (void)snprintf(fence, sizeof fence, "%" PRIu64, lockstep_lock_fence(lock));
     PQclear(PQexec(database, "BEGIN"));
-    PQclear(PQexecParams(database, "SELECT lockstep_guard($1, $2)", 2, NULL,
-                         (const char *[]){lockstep_lock_key(lock), fence}, NULL, NULL, 0));
-    PGresult *result = PQexecParams(database, sql, count, NULL, values, NULL, NULL, 0);
+    PQclear(checked(PQexecParams(database, "SELECT lockstep_guard($1, $2)", 2, NULL,
+                                 (const char *[]){lockstep_lock_key(lock), fence}, NULL, NULL, 0)));
+    PGresult *result = checked(PQexecParams(database, sql, count, NULL, values, NULL, NULL, 0));
     PGresult *end = PQexec(database, "COMMIT"); /* says ROLLBACK if the guard or the statement has failed */
     if (strcmp(PQcmdStatus(end), "COMMIT") != 0) {
         PQclear(result);
@@ -63,7 +75,7 @@ int main(void)
         PQfinish(database);
         return EXIT_FAILURE;
     }
-    PGresult *jobs = PQexec(database, "SELECT id FROM jobs WHERE result IS NULL ORDER BY id");
+    PGresult *jobs = checked(PQexec(database, "SELECT id FROM jobs WHERE result IS NULL ORDER BY id"));
     for (int row = 0; row < PQntuples(jobs); row++) {
         char key[64];
         struct lockstep_lock *lock = NULL;
@@ -79,5 +91,5 @@ int main(void)
     PQclear(jobs);
     lockstep_client_free(client);
     PQfinish(database);
-    return EXIT_SUCCESS;
+    return exit_code;
 }

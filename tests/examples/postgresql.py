@@ -32,6 +32,9 @@ def worker_pool(database):
     """Three of worker.c share a table of jobs. Each job is done once."""
     jobs = [str(number) for number in range(1, 21)]
     rows = ", ".join(f"({job}, 'four')" for job in jobs)
+    early = spawn([f"{cluster.CURRENT}/bin/lockstep_example_worker"])
+    early.communicate(timeout=60)
+    cluster.check(early.returncode == 1, "a worker succeeds without its table")
     database.run_script(f"""CREATE TABLE jobs (id int PRIMARY KEY, input text, result text);
         INSERT INTO jobs VALUES {rows}""")
     workers = [spawn([f"{cluster.CURRENT}/bin/lockstep_example_worker"]) for _ in range(3)]
