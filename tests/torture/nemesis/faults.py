@@ -102,6 +102,24 @@ partition("partition-bridge", partitions.bridge)
 partition("partition-ring", partitions.ring)
 partition("partition-node", partitions.isolated, aims_at_leader=True)
 partition("partition-clients", partitions.clients_cut, aims_at_leader=True)
+partition("partition-one-contact", partitions.one_contact)
+
+
+@fault("partition-hidden-leader")
+class HiddenLeader(Partition):
+    """No client reaches the leader. The cut moves with the leadership, so the followers relay all clients."""
+
+    def begin(self):
+        self.write(f"start-{self.name}")
+        self.follow(None)
+
+    def follow(self, hidden):
+        current = leader(self.world.nodes) or hidden
+        if current is not hidden:
+            self.write("hide-leader", node=current.number)
+            clients = [load.name for load in self.world.loads]
+            self.world.network.cut(self.key, partitions.between([current.name], clients))
+        self.after(0.2, lambda: self.follow(current))
 
 
 @fault("partition-flaps")

@@ -57,3 +57,8 @@ def clients_cut(rng, nodes, clients, victim=None):
     cut_off = rng.sample(clients, rng.randint(1, len(clients)))
     pairs = between([victim], cut_off)
     return pairs if rng.random() < 0.7 else {pair for pair in pairs if pair[0] == victim}
+
+
+def one_contact(rng, nodes, clients):
+    """Each client reaches a single node, which has to relay it unless it leads."""
+    return {pair for client in clients for pair in between([client], rng.sample(nodes, len(nodes) - 1))}

@@ -69,6 +69,12 @@ class Shapes(unittest.TestCase):
             self.assertTrue(pairs)
             self.assertFalse([pair for pair in pairs if pair[0] in nodes and pair[1] in nodes])
 
+    def test_with_one_contact_each_client_reaches_one_node(self):
+        for rng, nodes in cases():
+            pairs = partitions.one_contact(rng, nodes, CLIENTS)
+            self.assertEqual([len(both_hear(pairs, nodes, client)) for client in CLIENTS], [1, 1, 1])
+            self.assertTrue(all(both_hear(pairs, nodes, node) == nodes for node in nodes))
+
 
 class Text(unittest.TestCase):
     def test_the_rules_of_a_partition_are_one_transaction(self):
