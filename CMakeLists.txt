@@ -64,6 +64,7 @@ if(LOCKSTEP_TESTS)
         tests/mutants
         tests/system
         tests/limits
+        tests/relay
         tests/tls
         tests/access
         tests/http
