@@ -28,9 +28,11 @@ void lsc_relay_consider(struct lsc_core *core, struct boot_time now)
     bool is_new = core->session.id == 0 && lsc_session_is_opening(core) && route->redirects == 0;
     bool ready = (route->features & PROTO_FEATURE_RELAY_READY) != 0 && route->leader_id != 0;
     bool circles = route->redirects >= ROUTE_REDIRECTS_MAX; /* the leader's address may lead to a follower */
+    bool hurries = (route->doubted & lsc_route_bit(route, route->avoid)) != 0; /* one attempt was in vain already */
     bool saves_handshake = core->config.secured && core->session.state == SESSION_OPEN;
     uint64_t probe_ms = saves_handshake ? PROBE_MS : FIRST_PROBE_MS;
-    if (!ready || (!is_new && !circles && !saves_handshake && lsc_route_trusts(route, now, route->leader_address))) {
+    if (!ready || (!is_new && !circles && !hurries && !saves_handshake &&
+                   lsc_route_trusts(route, now, route->leader_address))) {
         return;
     }
     (void)lsc_route_learn(route, proto_text(route->leader_address)); /* in case this node fails */
