@@ -20,6 +20,7 @@ static struct fsm_identity *of_stored_node(const struct tree_node *node)
 
 static int compare_name(const struct proto_bytes *name, const struct fsm_identity *identity)
 {
+    LOCKSTEP_ASSERT(identity != NULL);
     return fsm_compare_bytes(name->data, name->size, identity->name, strlen(identity->name));
 }
 

@@ -1,7 +1,7 @@
 #!/bin/bash
 # "Set up rules" of docs/access.md as it is written, on three real nodes. Then: what each identity can
 # do, a holder whose rule is removed, the audit log, and a search for secrets.
-# shellcheck source=tests/system/lib.sh
+# shellcheck disable=SC1091,SC2154 # lib.sh sets bin, dir and source_dir
 . "$(dirname "$0")/../system/lib.sh"
 export PATH=$bin:$PATH
 cd "$dir" || exit 1

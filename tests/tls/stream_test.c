@@ -174,7 +174,8 @@ static int set_up(void **state)
 {
     const struct sockaddr_in address = {.sin_family = AF_INET, .sin_addr = {htonl(INADDR_LOOPBACK)}};
     (void)state;
-    sides_count = jobs = 0;
+    sides_count = 0;
+    jobs = 0;
     assert_int_equal(sem_init(&permits, 0, 0) + uv_loop_init(&loop), 0);
     group = stream_group_create(&loop, STREAM_READ_BYTES_MIN);
     server = (struct stream_security){.mode = STREAM_EITHER, .worker = stream_worker_create(&loop)};
