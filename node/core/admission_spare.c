@@ -57,14 +57,14 @@ bool admission_spare(struct core *core, struct core_connection *connection, stru
     }
     char detail[PROTO_DETAIL_BYTES_MAX];
     (void)snprintf(detail, sizeof detail,
-                   "node %llu%s has reached connections-max, which is %u: end clients that nobody needs, or raise it "
+                   "node %llu%s is full: the node has reached connections-max, which is %u: end clients that nobody needs, or raise it "
                    "and the limit of open files on all nodes",
                    (unsigned long long)core->options.node_id, core->serving ? ", the leader," : "",
                    core->options.connections_max);
-    core_complain(core, CORE_OVERLOADED,
-                  LOGGER_FIELDS(LOGGER_NUMBER("connection", connection->id), LOGGER_TEXT("peer", connection->name),
-                                LOGGER_TEXT("limit", "connections-max"),
-                                LOGGER_NUMBER("value", core->options.connections_max)));
+    core_complain(core, CORE_CONNECTION_REFUSED,
+                  LOGGER_FIELDS(LOGGER_TEXT("client", connection->name),
+                                LOGGER_NUMBER("connections", core->connections.placed_count),
+                                LOGGER_TEXT("why", "connections-max is reached")));
     struct proto_reply reply = {.kind = request.message.kind, .id = request.message.id, .status = PROTO_STATUS_OVERLOADED};
     answer_refusal(core, reply.status, detail, RETRY_MS, &reply.body.refusal);
     core->requests.refused++;

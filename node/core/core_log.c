@@ -13,6 +13,7 @@ static const struct {
     [CORE_BAD_FRAME] = {"bad_frame", LOGGER_WARNING},
     [CORE_HELLO_REFUSED] = {"hello_refused", LOGGER_WARNING},
     [CORE_HELLO_LATE] = {"hello_late", LOGGER_INFO},
+    [CORE_CONNECTION_REFUSED] = {"connection_refused", LOGGER_WARNING},
     [CORE_MALFORMED] = {"request_malformed", LOGGER_WARNING},
     [CORE_OVERLOADED] = {"request_refused_overload", LOGGER_WARNING},
     [CORE_DENIED] = {"request_denied", LOGGER_WARNING},

@@ -23,7 +23,7 @@ static void first_request(struct nodes *nodes, struct harness *at, const char *n
     assert_int_equal(harness_connection(at, client)->closed, status != PROTO_STATUS_OK);
     if (status != PROTO_STATUS_OK) {
         assert_non_null(strstr(core_log_text(reply.body.refusal.detail, detail, sizeof detail),
-                               "the leader, has reached connections-max, which is 16"));
+                               "the leader, is full: the node has reached connections-max, which is 16"));
     }
 }
 
