@@ -2,12 +2,14 @@
  * the loop, never from within a call, in the order in which the operations ended. */
 #include <stdlib.h>
 
+#include "client/candidate.h"
 #include "client/operation.h"
 
 struct lockstep_async {
     struct driver *driver;
     lockstep_done_cb closed;
     void *closed_arg;
+    struct candidates candidates;
 };
 
 /* ---- operations ---- */
@@ -123,6 +125,11 @@ int lockstep_async_acquire(struct lockstep_async *async, const char *key,
     }
     call->cb.acquired = cb;
     return begun(call, operation_acquire(&call->operation, key, options));
+}
+
+int lockstep_async_campaign(struct lockstep_async *async, const char *key, lockstep_campaign_cb cb, void *arg)
+{
+    return candidate_begin(&async->candidates, async, key, cb, arg);
 }
 
 int lockstep_async_extend(struct lockstep_lock *lock, int64_t ttl_ms, lockstep_done_cb cb, void *arg)
@@ -259,6 +266,7 @@ static void on_closed(void *ctx, int result)
     struct lockstep_async *async = ctx;
     lockstep_done_cb cb = async->closed;
     void *arg = async->closed_arg;
+    candidates_free(&async->candidates);
     free(async);
     if (cb != NULL) {
         (void)result_explain(result, "");
@@ -270,6 +278,7 @@ static void async_end(struct lockstep_async *async, bool keep_session, lockstep_
 {
     async->closed = cb;
     async->closed_arg = arg;
+    async->candidates.closing = true;
     if (driver_is_inherited(async->driver)) {
         driver_close_inherited(async->driver, on_closed, async);
         return;

@@ -20,7 +20,7 @@ struct service {
 };
 
 /* One step of the work. It must not block, because the library renews the lock on this loop. If the
- * process was suspended, this can run before on_lost(). So ask whether the lock is still held. If the
+ * process was suspended, this can run before on_change(). So ask whether the lock is still held. If the
  * step writes to a storage, give the fence to its guard (guards.md). */
 static void work(uv_timer_t *timer)
 {
@@ -53,47 +53,19 @@ static void on_sigterm(uv_signal_t *signal, int number)
     end(signal->data, EXIT_SUCCESS);
 }
 
-static void on_acquired(void *arg, int result, struct lockstep_lock *lock,
-                        const struct lockstep_holder *holder)
+/* Without the lock, stop everything that it protects: another machine is about to begin. */
+static void on_change(void *arg, int result, struct lockstep_lock *lock)
 {
     struct service *service = arg;
-    (void)holder;
     service->lock = lock;
-    if (result == LOCKSTEP_OK) {
+    if (lock != NULL) {
         uv_timer_start(&service->timer, work, 0, 1000);
-    } else if (result != LOCKSTEP_CLOSED) {
-        fprintf(stderr, "cannot wait for the lock: %s\n", lockstep_error_message());
-        end(service, EXIT_FAILURE);
+        return;
     }
-}
-
-static void wait_for_lock(struct service *service);
-
-/* Stop everything that the lock protects: another machine can begin in remaining_ms. Then queue again. */
-static void on_lost(struct lockstep_lock *lock, void *arg, enum lockstep_lost_reason reason,
-                    int64_t remaining_ms, const char *detail)
-{
-    struct service *service = arg;
-    (void)remaining_ms;
-    (void)detail;
     uv_timer_stop(&service->timer);
-    fprintf(stderr, "stopped, the lock is lost: %s\n", lockstep_lost_reason_text(reason));
-    lockstep_lock_free(lock);
-    service->lock = NULL;
-    wait_for_lock(service);
-}
-
-static void wait_for_lock(struct service *service)
-{
-    struct lockstep_acquire_options options;
-    lockstep_acquire_options_init(&options);
-    options.wait_ms = LOCKSTEP_FOREVER;
-    options.outlast_outages = true;
-    options.on_lost = on_lost;
-    options.on_lost_arg = service;
-    int result = lockstep_async_acquire(service->client, "services/report", &options, on_acquired, service);
+    fprintf(stderr, "stopped, %s\n", lockstep_error_message());
     if (result != LOCKSTEP_OK) {
-        on_acquired(service, result, NULL, NULL);
+        end(service, EXIT_FAILURE);
     }
 }
 
@@ -113,12 +85,11 @@ int main(void)
 
     lockstep_options_init(&options);
     options.session_ttl_ms = 3000; /* if this machine fails, the next one begins after 3 s */
-    if (lockstep_async_create(loop, &options, &service.client) != LOCKSTEP_OK) {
+    if (lockstep_async_create(loop, &options, &service.client) != LOCKSTEP_OK ||
+        lockstep_async_campaign(service.client, "services/report", on_change, &service) != LOCKSTEP_OK) {
         fprintf(stderr, "%s\n", lockstep_error_message());
         return EXIT_FAILURE;
     }
-    wait_for_lock(&service);
     uv_run(loop, UV_RUN_DEFAULT);
-    lockstep_lock_free(service.lock);
     return service.status;
 }

@@ -862,6 +862,14 @@ LOCKSTEP_EXPORT uint64_t lockstep_async_session_id(struct lockstep_async *async)
 LOCKSTEP_EXPORT int lockstep_async_acquire(struct lockstep_async *async, const char *key,
                                            const struct lockstep_acquire_options *options, lockstep_acquired_cb cb,
                                            void *arg);
+/** With a `lock`: start the work. The lock belongs to the library, and is valid until the next call or the client's close.
+ * Without one: stop the work before you return; lockstep_error_message() has the reason. If `result` is LOCKSTEP_OK, the
+ * client then queues again. Any other result ends the campaign. */
+typedef void (*lockstep_campaign_cb)(void *arg, int result, struct lockstep_lock *lock);
+/** Leader election: wait for the exclusive lock `key`, also during outages, and wait again after each loss. To resign, stop
+ * the work and close the client; `cb` does not run after that. */
+LOCKSTEP_EXPORT int lockstep_async_campaign(struct lockstep_async *async, const char *key, lockstep_campaign_cb cb,
+                                            void *arg);
 /** As lockstep_lock_extend(). */
 LOCKSTEP_EXPORT int lockstep_async_extend(struct lockstep_lock *lock, int64_t ttl_ms, lockstep_done_cb cb, void *arg);
 /** As lockstep_lock_set_value(). */
