@@ -14,7 +14,9 @@
  *  P7  The leader adds a new directory only if that has heard from it, at the address of the configuration. Else it could not be
  *      invited, and would be in the way of all other changes.
  *  P8  A node is added only with the addresses that its own settings give it. No member ever connects to a client address, so a
- *      wrong one would show only when the node leads, and clients are sent there. */
+ *      wrong one would show only when the node leads, and clients are sent there.
+ *  P9  A leader that hears no majority may be deposed, and know only an earlier new directory. So
+ *      its report of progress keeps the directory that the request names. */
 #include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
@@ -278,6 +280,22 @@ unsigned replica_join_percent(const struct replica *replica, const struct replic
     return percent > 99 ? 99 : percent;
 }
 
+/* Whether those who answer are a majority without `server`. If it `stays` a member, the majority is as large as before. */
+static bool can_spare(const struct replica *replica, const struct replica_server *server, bool stays)
+{
+    unsigned voters = 0;
+    unsigned there = 0;
+    for (unsigned i = 0; i < replica->servers_count; i++) {
+        const struct replica_server *other = &replica->servers[i];
+        if (other->role == RAFT_VOTER && other->node_id != server->node_id) {
+            voters++;
+            there += other->raft_id == replica->raft_id ||
+                     answers(replica, replica_peer_of((struct replica *)(uintptr_t)replica, other->raft_id));
+        }
+    }
+    return there > (stays ? replica->voters_count : voters) / 2;
+}
+
 static enum replica_change_result progress(const struct replica *replica, const struct replica_server *server,
                                             const struct replica_peer *peer, struct replica_member_change *change)
 {
@@ -285,7 +303,9 @@ static enum replica_change_result progress(const struct replica *replica, const 
     (void)raft_match_index(&replica->raft, server->raft_id, &match);
     bool has_its_vote = server->role == RAFT_VOTER && replica->raft.configuration_uncommitted_index == 0 &&
                         match >= replica->change.index; /* and it knows */
-    change->incarnation = server->raft_id;
+    if (change->incarnation <= ASKED || can_spare(replica, server, true)) { /* P9 */
+        change->incarnation = server->raft_id;
+    }
     change->percent = 100;
     if (server->raft_id == replica->raft_id || (has_its_vote && answers(replica, peer))) {
         return REPLICA_CHANGE_DONE;
@@ -430,22 +450,6 @@ static enum replica_change_result add_node(struct replica *replica, struct repli
                ? REPLICA_CHANGE_UNDER_WAY
                : refuse(change, "no new node answers at this address: start lockstepd there with this node-id, an empty data "
                                      "directory, and the members and itself in peers; then run this command again");
-}
-
-/* Whether those who answer are a majority without `server`. If it `stays` a member, the majority is as large as before. */
-static bool can_spare(const struct replica *replica, const struct replica_server *server, bool stays)
-{
-    unsigned voters = 0;
-    unsigned there = 0;
-    for (unsigned i = 0; i < replica->servers_count; i++) {
-        const struct replica_server *other = &replica->servers[i];
-        if (other->role == RAFT_VOTER && other->node_id != server->node_id) {
-            voters++;
-            there += other->raft_id == replica->raft_id ||
-                     answers(replica, replica_peer_of((struct replica *)(uintptr_t)replica, other->raft_id));
-        }
-    }
-    return there > (stays ? replica->voters_count : voters) / 2;
 }
 
 static enum replica_change_result remove_node(struct replica *replica, const struct replica_server *server,

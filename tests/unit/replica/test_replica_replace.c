@@ -456,6 +456,37 @@ static void a_joined_node_without_its_log_is_damaged(void **state)
     cluster_free(story.cluster);
 }
 
+static bool has_begun_to_replace(struct cluster *cluster)
+{
+    return cluster->replacement.incarnation != 0;
+}
+
+/* replica_replace P9 */
+static void a_deposed_leader_does_not_mislead_the_administrator(void **state)
+{
+    (void)state;
+    struct cluster_story story = cluster_story(cluster_options(5, seed));
+    struct cluster *cluster = story.cluster;
+    unsigned lost = (story.leader + 1) % 5;
+    cluster_crash(cluster, lost);
+    cluster_lose(cluster, lost);
+    cluster_sure_start(cluster, lost);
+    assert_true(cluster_run_until(cluster, has_begun_to_replace, 10000));
+    cluster_crash(cluster, lost);
+    cluster_run(cluster, 500);
+    cluster->nodes[story.leader].stalled_until_ms = cluster->now_ms + 60000;
+    cluster_replace(cluster, lost);
+
+    struct replica_member_change change = cluster->replacement;
+    change.node_id = lost + 1;
+    const struct local_time now = {cluster->now_ms};
+    struct replica *deposed = cluster->nodes[story.leader].replica;
+    struct replica *leader = cluster->nodes[cluster_sure_leader(cluster)].replica;
+    assert_int_equal(replica_change_members(deposed, now, &change), REPLICA_CHANGE_UNDER_WAY);
+    assert_int_equal(replica_change_members(leader, now, &change), REPLICA_CHANGE_DONE);
+    cluster_free(cluster);
+}
+
 int main(void)
 {
     seed = cluster_seed();
@@ -480,6 +511,7 @@ int main(void)
         cmocka_unit_test(a_new_member_votes_before_it_knows_that_it_may),
         cmocka_unit_test(only_a_lost_directory_is_replaced),
         cmocka_unit_test(a_joined_node_without_its_log_is_damaged),
+        cmocka_unit_test(a_deposed_leader_does_not_mislead_the_administrator),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
