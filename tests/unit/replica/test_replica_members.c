@@ -299,6 +299,9 @@ static bool settle(struct world *world)
     for (unsigned tries = 0; tries < 6; tries++) {
         calm(world);
         bool done = cluster_run_until(cluster, cluster_has_leader, 20000) && cluster_run_until(cluster, cluster_is_replaced, 15000);
+        if (done) {
+            finish(world); /* before the next change takes its place */
+        }
         if (!replace_again(world) && done) {
             return true;
         }
@@ -355,7 +358,6 @@ static void run_seed(uint64_t with_seed)
         fail_msg("seed %" PRIu64 ": change %d of node %u is not done: %s", with_seed, (int)cluster->replacement.kind,
                  world.changed + 1, cluster->replacement.why);
     }
-    finish(&world);
     cluster_command(cluster, 10);
     if (!cluster_run_until(cluster, cluster_converged, 60000)) {
         fail_msg("seed %" PRIu64 ": the nodes do not converge", with_seed);
