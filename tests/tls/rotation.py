@@ -73,8 +73,10 @@ def test(directory):
         leader = next(number for number, row in rows.items() if row["is_leader"])
         load = Load(nodes)
         watched = [peer for peer, _ in nodes.addresses] + [nodes.addresses[leader - 1][1]]
-        before = wait_until("all connections", lambda: len(
-            found := connections(watched)) == 6 + Load.CLIENTS and found)
+        followers = [client for _, client in nodes.addresses if client not in watched]
+        # Six Raft streams, two relay streams, and the clients, once they have left their relays.
+        before = wait_until("all connections", lambda: not connections(followers) and len(
+            found := connections(watched)) == 8 + Load.CLIENTS and found)
 
         bad_files_change_nothing(nodes)
         warns_14_days_ahead(nodes)
