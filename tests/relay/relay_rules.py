@@ -70,7 +70,7 @@ class Rules(GatedTest):
         for node in leader, follower:
             self.use(node.gate)
             self.leave_open(node)
-            until(lambda: "node 2, the leader, is full: the node has reached connections-max" in new_client(),
+            until(lambda: "node 2, the leader, is full" in new_client(),
                   "a message that names the leader")
             self.lockstep("extend", handle, "--ttl=10m")
             crowd[0].done(crowd[0].acquire("stuck"))

@@ -3,6 +3,6 @@ lockstep_library(relay_fixture
     SOURCES relay_fixture.c ../node/test_core_harness.c
     PUBLIC_LINK lockstep_core PkgConfig::cmocka
     SEES ../node/test_core_harness.h)
-foreach(part channels pairing spare)
-    lockstep_test(core_${part} SOURCES ${part}_test.c LINK relay_fixture)
-endforeach()
+lockstep_test(core_channels SOURCES channels_test.c LINK relay_fixture)
+lockstep_test(core_pairing SOURCES pairing_test.c LINK relay_fixture)
+lockstep_test(core_spare SOURCES spare_test.c LINK relay_fixture)
