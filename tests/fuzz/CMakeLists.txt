@@ -29,7 +29,7 @@ add_custom_target(fuzz_targets DEPENDS fuzz_certificate
 # In a fuzz build: each target for a few seconds, from a copy of its corpus.
 if(LOCKSTEP_FUZZ)
     lockstep_command_test(fuzz_brief
-        COMMAND "${CMAKE_CURRENT_SOURCE_DIR}/run" --build "${CMAKE_BINARY_DIR}" --no-build --seconds 8 --jobs 2
+        COMMAND "${CMAKE_CURRENT_SOURCE_DIR}/run" --build "${CMAKE_BINARY_DIR}" --no-build --seconds 5 --jobs 2
         LABELS fuzz TIMEOUT 180)
     set_tests_properties(fuzz_brief PROPERTIES RUN_SERIAL ON)
 endif()

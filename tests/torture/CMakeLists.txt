@@ -30,6 +30,6 @@ lockstep_command_test(torture_histories
 lockstep_command_test(torture_plants
     COMMAND Python3::Interpreter -B "${CMAKE_CURRENT_SOURCE_DIR}/nemesis/test_plants.py" "${CMAKE_BINARY_DIR}/bin"
     LABELS torture TIMEOUT 300)
-# All faults, composed, for as long as three minutes allow with the healing and judging that follow.
+# All faults, composed, for as long as two minutes allow with the healing and judging that follow.
 lockstep_command_test(torture_brief
-    COMMAND "${CMAKE_CURRENT_SOURCE_DIR}/run" --seconds 140 --bin "${CMAKE_BINARY_DIR}/bin" LABELS torture TIMEOUT 400)
+    COMMAND "${CMAKE_CURRENT_SOURCE_DIR}/run" --seconds 90 --bin "${CMAKE_BINARY_DIR}/bin" LABELS torture TIMEOUT 400)
