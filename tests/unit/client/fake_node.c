@@ -74,6 +74,23 @@ void *aligned_alloc(size_t alignment, size_t size)
     void *memory = NULL;
     return posix_memalign(&memory, alignment, size) == 0 ? memory : NULL;
 }
+
+#include <fcntl.h>
+#include <sys/eventfd.h>
+#include <sys/syscall.h>
+#include <sys/timerfd.h>
+
+/* It does not see libuv's close() and timerfd_create(), and would take a timer for another thread's former socket. So the timer
+ * gets the number of a descriptor that the sanitizer knows to be new. */
+int timerfd_create(clockid_t clock, int flags)
+{
+    long timer = syscall(SYS_timerfd_create, clock, flags);
+    long known = timer < 0 ? -1 : syscall(SYS_dup3, timer, eventfd(0, 0), O_CLOEXEC);
+    if (timer >= 0) {
+        (void)syscall(SYS_close, timer);
+    }
+    return (int)known;
+}
 #endif
 
 static uint64_t clock_ms(void)
