@@ -12,7 +12,7 @@
 #include "protocol/stream/node_uri.h"
 #include "protocol/stream/stream.h"
 
-enum { USER_TIMEOUT_MS_MIN = 100, HANDSHAKES_AT_ONCE = 16 };
+enum { USER_TIMEOUT_MS_MIN = 100, HANDSHAKES_AT_ONCE = 64 };
 /* What a link adds to driver.fruitless, and from where on a name's addresses are doubted. */
 enum { FRUITLESS_UNHEARD = 2, FRUITLESS_UNLED = 1, FRUITLESS_DOUBT = 2 };
 
