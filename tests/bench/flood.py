@@ -50,7 +50,7 @@ def main():
     parser.add_argument("--seconds", type=float, default=1.5, help="of each measurement")
     parser.add_argument("--clients", type=int, default=1, help="of the quiet identity")
     parser.add_argument("--quota", default="", help="of the flood, such as 'rate-max = 1000'")
-    parser.set_defaults(warmup=0.3, locks=1, window=1, connections=0, processes=1, seed=1)
+    parser.set_defaults(warmup=0.6, locks=1, window=1, connections=0, processes=1, seed=1)
     arguments = parser.parse_args()
     nodes = Nodes(arguments, True)
     nodes.settings["administrators"] = "dns:bench"

@@ -123,7 +123,8 @@ def main():
     parser.add_argument("--seconds", type=float, default=1.5, help="of each round")
     parser.add_argument("--clients", type=int, default=2000, help="of idle and busy")
     parser.add_argument("--processes", type=int, default=1, help="of the load generator")
-    parser.set_defaults(warmup=0.3, locks=1, window=1, connections=0, seed=1)
+    # During the warm-up, clients move from their relays to the leader.
+    parser.set_defaults(warmup=1.5, locks=1, window=1, connections=0, seed=1)
     arguments = parser.parse_args()
     try:
         if arguments.part == "speed":
