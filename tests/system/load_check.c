@@ -287,6 +287,7 @@ static bool start(struct check *check)
     (void)uv_signal_init(&check->loop, &check->ended);
     check->ended.data = check;
     (void)uv_signal_start(&check->ended, ended_cb, SIGTERM);
+    (void)signal(SIGPIPE, SIG_IGN); /* lockstep.h requires it */
     return true;
 }
 

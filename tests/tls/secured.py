@@ -135,4 +135,5 @@ class Load:
         self.process.terminate()
         said = self.process.communicate(timeout=60)[0]
         print(said, end="")
-        check(self.process.returncode == 0 and " 0 locks lost" in said, "the clients saw errors")
+        check(self.process.returncode == 0 and " 0 locks lost" in said,
+              f"the clients saw errors (exit code {self.process.returncode})")
