@@ -24,7 +24,7 @@ sys.dont_write_bytecode = True
 # pylint: disable=wrong-import-position
 from measure.cluster import Cluster, Node, free_ports
 from measure.generator import measure
-from measure.machine import Failed, end_all
+from measure.machine import Failed, end_all, pause
 
 Record = dict[str, Any]
 ROOT = os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "..")
@@ -51,7 +51,15 @@ def replace(cluster: Cluster, leads: bool) -> None:
     node = leader if leads else cluster.nodes[leader.number % len(cluster.nodes)]
     destroy(cluster, node)
     cluster.boot(node)
-    command(cluster, "replace", str(node.number))
+    end = time.monotonic() + COMMAND_S
+    while True:
+        try:
+            command(cluster, "replace", str(node.number))
+            return
+        except Failed as failure:  # the leader may not have noticed the loss yet
+            if "REFUSED" not in str(failure) or time.monotonic() > end:
+                raise
+            pause(0.1)
 
 
 def resize(cluster: Cluster, *sizes: int) -> None:
