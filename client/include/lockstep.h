@@ -728,6 +728,7 @@ struct lockstep_member_change {
 /**
  * Change the members of the cluster. The first call begins the change. The cluster completes it by itself; call the function
  * again, about twice a second, to follow it until `change->done`. The calls also continue after a change of leader.
+ * A removal or a move may need these calls, for example if it concerns the leader.
  * @return LOCKSTEP_OK; LOCKSTEP_REFUSED: nothing was changed, and lockstep_error_message() says what to do;
  *         LOCKSTEP_NOT_FOUND: no such member; LOCKSTEP_UNSUPPORTED: upgrade the cluster first; LOCKSTEP_INVALID: `node_id` is
  *         0, or an address is missing; LOCKSTEP_UNREACHABLE; LOCKSTEP_UNKNOWN: call it again, as after LOCKSTEP_OK. Blocks.

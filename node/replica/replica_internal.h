@@ -302,6 +302,10 @@ struct replica {
     struct replica_server servers[WIRE_SERVERS_MAX]; /* the newest configuration */
     unsigned servers_count;
     struct replica_catch_up catch_up;
+    struct {
+        uint64_t raft_id; /* 0: none */
+        uint64_t term, index; /* of the entry that the others must store */
+    } removal; /* that waits (replica_replace P10) */
     struct replica_peer peers[REPLICA_MEMBERS_MAX]; /* the others */
     uint64_t forgotten[REPLICA_MEMBERS_MAX]; /* a ring of the last node-ids that lost their places */
     unsigned forgotten_count;

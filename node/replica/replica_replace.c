@@ -16,7 +16,9 @@
  *  P8  A node is added only with the addresses that its own settings give it. No member ever connects to a client address, so a
  *      wrong one would show only when the node leads, and clients are sent there.
  *  P9  A leader that hears no majority may be deposed, and know only an earlier new directory. So
- *      its report of progress keeps the directory that the request names. */
+ *      its report of progress keeps the directory that the request names.
+ *  P10  A removal waits until a majority of the others has stored an entry that is newer than the request. A member that has
+ *      just failed still seems to answer, and without it the removal could be neither committed nor undone. */
 #include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
@@ -241,8 +243,11 @@ static bool is_found_again(struct replica *replica, const struct replica_server 
            (old->raft_id == replica->raft_id || answers(replica, replica_peer_of(replica, old->raft_id)));
 }
 
+static void continue_removal(struct replica *replica);
+
 void replica_replace_tick(struct replica *replica)
 {
+    continue_removal(replica);
     const struct replica_server *joining = replica_leads(replica) ? find_joining(replica) : NULL;
     if (joining == NULL) {
         replica->catch_up = (struct replica_catch_up){0};
@@ -452,20 +457,58 @@ static enum replica_change_result add_node(struct replica *replica, struct repli
                                      "directory, and the members and itself in peers; then run this command again");
 }
 
+static bool others_have_stored(const struct replica *replica, const struct replica_server *server, uint64_t index)
+{
+    unsigned voters = 0;
+    unsigned there = 0;
+    for (unsigned i = 0; i < replica->servers_count; i++) {
+        const struct replica_server *other = &replica->servers[i];
+        raft_index match = 0;
+        if (other->role == RAFT_VOTER && other->node_id != server->node_id) {
+            (void)raft_match_index(&replica->raft, other->raft_id, &match);
+            voters++;
+            there += other->raft_id == replica->raft_id || match >= index;
+        }
+    }
+    return there > voters / 2;
+}
+
+/* P10. If something has come between, the next request begins again. */
+static void continue_removal(struct replica *replica)
+{
+    if (replica->removal.raft_id == 0) {
+        return;
+    }
+    const struct replica_server *server = replica_server_find(replica, replica->removal.raft_id);
+    if (server == NULL || replica->removal.term != replica->raft.current_term || !may_change(replica) ||
+        !can_spare(replica, server, false)) {
+        replica->removal.raft_id = 0;
+    } else if (others_have_stored(replica, server, replica->removal.index)) {
+        replica->removal.raft_id = 0;
+        change_role(replica, server, RAFT_SPARE);
+    }
+}
+
 static enum replica_change_result remove_node(struct replica *replica, const struct replica_server *server,
                                                struct replica_member_change *change)
 {
+    static const uint8_t barrier[8];
     change->percent = 0;
     change->incarnation = server->raft_id;
     if (!can_spare(replica, server, false)) {
+        replica->removal.raft_id = replica->removal.raft_id == server->raft_id ? 0 : replica->removal.raft_id;
         return refuse(change, "the other members that answer are no majority: start them first");
     }
     if (server->raft_id == replica->raft_id) {
         (void)replica_transfer(replica, (struct local_time){replica->now_ms}, 0); /* the next leader removes this node */
         return REPLICA_CHANGE_UNDER_WAY;
     }
-    if (may_change(replica)) {
-        change_role(replica, server, RAFT_SPARE);
+    if (replica->removal.raft_id == 0 && may_change(replica) &&
+        replica_submit_one(replica, LOG_BARRIER, barrier, sizeof barrier)) {
+        replica->removal.raft_id = server->raft_id;
+        replica->removal.term = replica->raft.current_term;
+        replica->removal.index = log_last_index(replica->log);
+        continue_removal(replica);
         replica_pump(replica);
     }
     return REPLICA_CHANGE_UNDER_WAY;

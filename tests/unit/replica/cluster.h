@@ -198,6 +198,8 @@ struct cluster_story cluster_story(struct cluster_options options);
 void cluster_sure_start(struct cluster *cluster, unsigned node);
 /* An administrator begins a change: `node` gets the addresses of its settings. */
 void cluster_change_begin(struct cluster *cluster, enum replica_membership how, unsigned node);
+/* The leader is cut off when it proposes this removal, which so stays in its log alone. */
+void cluster_remove_in_vain(struct cluster *cluster, unsigned leader, unsigned node);
 /* Until it is done. */
 void cluster_sure_change(struct cluster *cluster);
 /* Both. */

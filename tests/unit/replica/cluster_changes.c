@@ -68,6 +68,17 @@ void cluster_change_begin(struct cluster *cluster, enum replica_membership how, 
     cluster->replace_ms = cluster->now_ms;
 }
 
+void cluster_remove_in_vain(struct cluster *cluster, unsigned leader, unsigned node)
+{
+    struct replica *replica = cluster->nodes[leader].replica;
+    struct replica_member_change removal = {.kind = REPLICA_REMOVE, .node_id = node + 1};
+    cluster_isolate(cluster, leader, true);
+    (void)replica_change_members(replica, (struct local_time){cluster->now_ms}, &removal);
+    replica->removal.index = 0; /* as if the others had just answered (replica_replace P10) */
+    replica_replace_tick(replica);
+    LOCKSTEP_ASSERT(replica_newest_server(replica, node + 1) == NULL);
+}
+
 void cluster_change(struct cluster *cluster, enum replica_membership how, unsigned node)
 {
     cluster_change_begin(cluster, how, node);

@@ -58,6 +58,29 @@ static void a_mistyped_address_of_a_new_node_changes_nothing(void **state)
     cluster_free(cluster);
 }
 
+/* replica_replace P10 */
+static void a_member_that_has_just_failed_does_not_count_for_a_removal(void **state)
+{
+    (void)state;
+    struct cluster_story story = cluster_story(cluster_options(3, seed));
+    cluster_isolate(story.cluster, story.lost, true);
+    cluster_change_begin(story.cluster, REPLICA_REMOVE, story.other);
+    cluster_run(story.cluster, 3000);
+    assert_int_equal(cluster_status(story.cluster, story.leader).members_count, 3);
+    assert_non_null(strstr(story.cluster->replacement.why, "no majority"));
+    struct replica_member_change removal = story.cluster->replacement;
+    story.cluster->replacement.node_id = 0;
+    cluster_isolate(story.cluster, story.lost, false);
+    cluster_run(story.cluster, 3000);
+    assert_int_equal(cluster_status(story.cluster, story.leader).members_count, 3); /* it was refused */
+    story.cluster->fatal_expected = true;
+    (void)replica_change_members(story.cluster->nodes[story.leader].replica,
+                                 (struct local_time){story.cluster->now_ms}, &removal);
+    cluster_run(story.cluster, 3000);
+    assert_int_equal(cluster_status(story.cluster, story.leader).members_count, 2); /* one call is enough */
+    cluster_free(story.cluster);
+}
+
 static void a_leader_hands_over_before_it_is_moved(void **state)
 {
     (void)state;
@@ -119,17 +142,6 @@ static void a_node_that_the_majority_needs_is_not_moved(void **state)
     cluster_free(cluster);
 }
 
-/* The leader is cut off, so the removal stays in its log alone. */
-static struct replica *remove_in_vain(struct cluster *cluster, unsigned leader, unsigned node)
-{
-    struct replica *replica = cluster->nodes[leader].replica;
-    struct replica_member_change removal = {.kind = REPLICA_REMOVE, .node_id = node + 1};
-    cluster_isolate(cluster, leader, true);
-    (void)replica_change_members(replica, (struct local_time){cluster->now_ms}, &removal);
-    assert_null(replica_newest_server(replica, node + 1));
-    return replica;
-}
-
 /* replica_members B3. The cluster ends the test if a node ends. */
 static void a_removal_that_is_not_committed_ends_nobody(void **state)
 {
@@ -139,7 +151,7 @@ static void a_removal_that_is_not_committed_ends_nobody(void **state)
     cluster_replace(cluster, 4); /* so that the leader has applied a later configuration */
     let_lead(cluster, 1);
     cluster_converge(cluster);
-    (void)remove_in_vain(cluster, 1, 0);
+    cluster_remove_in_vain(cluster, 1, 0);
     cluster_isolate(cluster, 0, true);
     cluster_cut(cluster, 0, 1, false);
     cluster_cut(cluster, 1, 0, false);
@@ -160,9 +172,10 @@ static void a_removed_member_proves_no_read(void **state)
     struct cluster *cluster = cluster_formed(cluster_options(5, seed));
     let_lead(cluster, 0);
     cluster_converge(cluster);
+    struct replica *leader = cluster->nodes[0].replica;
     assert_true(cluster_read_at(cluster, 0));
-    replica_flush(cluster->nodes[0].replica);
-    struct replica *leader = remove_in_vain(cluster, 0, 1);
+    replica_flush(leader);
+    cluster_remove_in_vain(cluster, 0, 1);
     struct wire_read yes = {.term = leader->term, .nonce = leader->reads.nonce_last, .yes = true};
     for (uint64_t node_id = 2; node_id <= 4; node_id++) {
         assert_int_equal(cluster->nodes[0].reads_answered, 0);
@@ -236,6 +249,7 @@ int main(void)
     seed = cluster_seed();
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_mistyped_address_of_a_new_node_changes_nothing),
+        cmocka_unit_test(a_member_that_has_just_failed_does_not_count_for_a_removal),
         cmocka_unit_test(a_leader_hands_over_before_it_is_moved),
         cmocka_unit_test(a_node_that_missed_a_move_follows_the_moved_leader),
         cmocka_unit_test(a_new_node_reads_a_former_address_of_its_leader),

@@ -331,16 +331,13 @@ static void a_new_leader_changes_nothing_before_its_term_has_a_majority(void **s
     (void)state;
     struct cluster *cluster = cluster_formed(cluster_options_of(4, 4, seed));
     unsigned old = cluster_sure_leader(cluster), removed = (old + 1) % 4, silent = (old + 2) % 4;
-    struct replica_member_change removal = {.kind = REPLICA_REMOVE, .node_id = removed + 1};
-    cluster_isolate(cluster, old, true);
-    (void)replica_change_members(cluster->nodes[old].replica, (struct local_time){cluster->now_ms}, &removal);
-    assert_int_equal(cluster_status(cluster, old).members_count, 3);
+    cluster_remove_in_vain(cluster, old, removed);
     cluster_run(cluster, 1000);
     unsigned leader = cluster_sure_leader(cluster);
     assert_int_not_equal(leader, old);
     silent = silent == leader ? (old + 3) % 4 : silent;
     cluster_isolate(cluster, silent, true);
-    removal = (struct replica_member_change){.kind = REPLICA_REMOVE, .node_id = old + 1};
+    struct replica_member_change removal = {.kind = REPLICA_REMOVE, .node_id = old + 1};
     assert_int_equal(replica_change_members(cluster->nodes[leader].replica, (struct local_time){cluster->now_ms}, &removal),
                      REPLICA_CHANGE_UNDER_WAY);
     (void)cluster_propose(cluster, leader, 10);
