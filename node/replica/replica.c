@@ -255,6 +255,9 @@ void replica_pump(struct replica *replica)
     if (replica->durable_pending != 0) {
         report_durable(replica);
     }
+    if (replica->raft.state == RAFT_FOLLOWER && replica->applied_index < replica->commit_index) {
+        log_flush(replica->log); /* The leader waits for new entries, so the disk writes them while we apply older ones. */
+    }
     replica_apply_some(replica);
     while (replica_notify(replica)) {
     }
