@@ -354,6 +354,7 @@ struct local_time core_deadline(const struct core *core)
         proposer_deadline(core),
         clock_deadline(core),
         formation_deadline(core),
+        proposer_gathered(core),
         leave_deadline(core),
     };
     return earliest(deadlines, sizeof deadlines / sizeof deadlines[0]);

@@ -211,6 +211,14 @@ static bool may_propose(const struct core *core, struct local_time now)
     return core->serving && now.ms >= proposer_room(core).ms;
 }
 
+/* Until when the queue is too short for an entry of its own, unless what is under way is committed. */
+static uint64_t gathers_until_ms(const struct proposer *proposer)
+{
+    bool is_loaded = proposer->commands_in_flight > proposer->size;
+    bool is_short = proposer->queue.count < PROPOSER_GATHER_COMMANDS;
+    return is_loaded && is_short ? proposer->proposed_at.ms + PROPOSER_GATHER_MS : 0;
+}
+
 static bool proposer_wants(struct core *core, struct local_time now)
 {
     struct proposer *proposer = &core->proposer;
@@ -225,7 +233,7 @@ static bool proposer_wants(struct core *core, struct local_time now)
         proposer->queue.count >= FSM_ENTRY_COMMANDS_MAX) {
         return true;
     }
-    if (now.ms < proposer->queue_due.ms) {
+    if (now.ms < proposer->queue_due.ms || now.ms < gathers_until_ms(proposer)) {
         return false;
     }
     return proposer->queue.count * proposer->size >= proposer->commands_in_flight;
@@ -361,6 +369,7 @@ static bool propose(struct core *core, struct local_time now, unsigned built)
         proposer->retry = (struct local_time){now.ms + PROPOSER_RETRY_MS};
         return false;
     }
+    proposer->proposed_at = now;
     if (fsm_level(core->fsm) >= 2) {
         core->formation.floor_term = core->term; /* formation O2 */
     }
@@ -439,6 +448,12 @@ struct local_time proposer_deadline(const struct core *core)
     }
     bool waits = proposer->queue.count > 0 && proposer->queue_due.ms > core->now.ms;
     return waits ? proposer->queue_due : LOCAL_TIME_NEVER;
+}
+
+struct local_time proposer_gathered(const struct core *core)
+{
+    uint64_t until_ms = gathers_until_ms(&core->proposer);
+    return core->proposer.queue.count > 0 && until_ms > core->now.ms ? (struct local_time){until_ms} : LOCAL_TIME_NEVER;
 }
 
 uint64_t proposer_clock_limit(const struct core *core)

@@ -8,6 +8,10 @@
  * the new one, whichever is shorter), but at least 20 ms and at most renew_delay_ms. So does, while an entry is under way, an
  * acquire that is to queue behind others: a hundredth of the time that it is ready to wait, and at most PROPOSER_QUEUE_PATIENCE_MS.
  *
+ * Each entry costs a write and a sync on a majority, however small the turn that made it. So under load, a batch of fewer than
+ * PROPOSER_GATHER_COMMANDS also waits until PROPOSER_GATHER_MS after the last entry. A fast cluster commits before that, and has one
+ * entry under way. A cluster with long round trips keeps its pipeline.
+ *
  * Invariants
  *  P1  Requests of one connection are proposed in the order in which they were received. Connections take turns: a round has up
  *      to PROPOSER_ROUND_BYTES of each. So a client that sends much delays others by one round, not by all that it has sent.
@@ -31,6 +35,8 @@
 
 enum { PROPOSER_ENTRIES_MAX = 64, PROPOSER_RETRY_MS = 10, PROPOSER_QUEUE_PATIENCE_MS = 2, PROPOSER_TIME_MS = 1000 };
 enum {
+    PROPOSER_GATHER_COMMANDS = 64,
+    PROPOSER_GATHER_MS = 2,
     PROPOSER_ROUND_BYTES = 8 * 1024,
     PROPOSER_ROUNDS = 4096, /* a power of two; what a connection has beyond so many goes in the last */
 };
@@ -62,6 +68,7 @@ struct proposer {
     struct local_time queue_due; /* until then all that is queued may wait for company */
     uint64_t received;           /* since the start */
     struct local_time retry; /* the replica refused to take an entry: not before this */
+    struct local_time proposed_at; /* the last entry */
 
     struct proposed_entry entries[PROPOSER_ENTRIES_MAX]; /* a ring, oldest at `first` */
     unsigned size; /* of the ring: as many entries as may be under way */
@@ -96,6 +103,8 @@ bool proposer_tells(const struct core *core, uint64_t due_ms);
 struct local_time proposer_room(const struct core *core);
 /* When a turn is needed for the queue's sake. */
 struct local_time proposer_deadline(const struct core *core);
+/* The same for a small batch under load. Nothing expires then, so it needs no look at all sockets. */
+struct local_time proposer_gathered(const struct core *core);
 
 /* An entry is being applied: the one that we proposed as it, or NULL. It is given back with proposer_applied(). What was
  * proposed before it and never came is lost and its requests are answered. */

@@ -106,6 +106,29 @@ static void entries_do_not_shrink_while_a_large_one_is_under_way(void **state)
     assert_int_equal(f->h->entries_count, 1);
 }
 
+static void under_load_a_small_batch_gathers_for_a_moment(void **state)
+{
+    struct fixture *f = *state;
+    send_acquires(f, 5);
+    harness_turn(f->h, 0);
+    send_acquires(f, PROPOSER_GATHER_COMMANDS - 1);
+    harness_turn(f->h, 0);
+    assert_int_equal(f->h->entries_count, 1);
+    send_acquires(f, 1);
+    harness_turn(f->h, 0);
+    assert_int_equal(f->h->entries_count, 2);
+    send_acquires(f, 40);
+    harness_turn(f->h, PROPOSER_GATHER_MS - 1);
+    assert_int_equal(f->h->entries_count, 2);
+    assert_int_equal(core_deadline(f->h->core).ms, f->h->now.ms + 1);
+    harness_turn(f->h, 1); /* a slow commit does not empty the pipeline */
+    assert_int_equal(f->h->entries_count, 3);
+    send_acquires(f, 1);
+    harness_commit(f->h);
+    harness_turn(f->h, 0);
+    assert_int_equal(f->h->entries_count, 1);
+}
+
 static void a_full_batch_goes_at_once_and_in_several_entries(void **state)
 {
     struct fixture *f = *state;
@@ -414,6 +437,7 @@ int main(void)
         CORE_TEST(an_idle_node_proposes_in_the_same_turn),
         CORE_TEST(a_lone_request_does_not_wait_for_anothers_commit),
         CORE_TEST(entries_do_not_shrink_while_a_large_one_is_under_way),
+        CORE_TEST(under_load_a_small_batch_gathers_for_a_moment),
         CORE_TEST(a_full_batch_goes_at_once_and_in_several_entries),
         CORE_TEST(renewals_alone_wait_a_moment_for_company),
         CORE_TEST(the_longer_a_session_the_longer_its_renewal_may_wait),
