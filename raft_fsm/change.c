@@ -38,6 +38,7 @@ static void change(struct fsm *fsm, struct object *object)
 
 struct session *fsm_session_change(struct fsm *fsm, const struct session *session)
 {
+    fsm->recent[session->id % FSM_RECENT_SESSIONS] = session;
     struct session *mutable = (struct session *)(uintptr_t)session;
     change(fsm, &mutable->object);
     return mutable;

@@ -371,11 +371,23 @@ bool fsm_acquire_would_wait(struct fsm *fsm, uint64_t session_id, const struct p
 
 /* ---- what a holder does ---- */
 
+/* Most sessions return their newest or their oldest lock, which needs no search. */
+static const struct lock *find_lock_of(const struct fsm *fsm, const struct session *session, struct proto_bytes key,
+                                       uint64_t token)
+{
+    const struct grant *last = session->grants_last;
+    const struct grant *likely = last != NULL && last->token == token ? last : session->grants_first;
+    if (likely != NULL && fsm_compare_bytes(key.data, key.size, likely->lock->key, likely->lock->key_bytes) == 0) {
+        return likely->lock;
+    }
+    return fsm_lock_find(fsm, key);
+}
+
 /* L8 */
 static struct grant *find_held(struct fsm *fsm, const struct call *call, struct proto_bytes key,
                                uint64_t token)
 {
-    const struct lock *lock = fsm_lock_find(fsm, key);
+    const struct lock *lock = find_lock_of(fsm, call->session, key, token);
     struct search search = {.lock = lock, .session = call->session, .token = token};
     const struct grant *grant = lock == NULL || token == 0 ? NULL : find(fsm, &search);
     if (grant == NULL) {

@@ -61,6 +61,10 @@ int fsm_session_compare_digest(const void *key, const struct tree_node *node)
 
 const struct session *fsm_session_find(const struct fsm *fsm, uint64_t id)
 {
+    const struct session *recent = fsm->recent[id % FSM_RECENT_SESSIONS];
+    if (recent != NULL && recent->id == id) {
+        return recent;
+    }
     const struct tree_node *node = fsm_tree_find(&fsm->sessions, &id);
     return node == NULL ? NULL : fsm_session_of_id_node(node);
 }
@@ -147,6 +151,7 @@ void fsm_session_free(struct fsm *fsm, struct session *session)
     fsm_timer_stop(fsm, &session->timer);
     fsm_session_unindex(fsm, session);
     fsm_tree_remove(&fsm->sessions, &session->by_id);
+    fsm->recent[session->id % FSM_RECENT_SESSIONS] = NULL;
     fsm_history_free(fsm, session);
     fsm_identity_leave(fsm, session);
     fsm_release(fsm, session->owner, session->owner_bytes);

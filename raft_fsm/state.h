@@ -236,6 +236,8 @@ enum { FSM_LOCK_POOLS = (PROTO_KEY_BYTES_MAX + 7) / 8 + 1 };
 
 struct arena_chunk;
 
+enum { FSM_RECENT_SESSIONS = 1024 };
+
 struct fsm {
     /* Replicated, besides the objects. */
     uint64_t time_ms;
@@ -255,6 +257,7 @@ struct fsm {
     const struct fsm_limits *limits; /* of the level */
     struct tree locks;    /* struct lock by key */
     struct tree sessions; /* struct session by id, ended ones included */
+    const struct session *recent[FSM_RECENT_SESSIONS]; /* some of them, by id modulo the size: saves the search */
     struct tree digests;  /* struct session by digest of the secret, not ended */
     struct crowd crowd;   /* grants of locks with many holders */
     struct timers timers;
