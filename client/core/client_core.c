@@ -58,6 +58,7 @@ static void free_grants(struct lsc_core *core)
         }
         free(grant);
     }
+    free(core->grants_by_token);
 }
 
 void lsc_core_free(struct lsc_core *core)

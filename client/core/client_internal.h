@@ -52,6 +52,7 @@ enum {
 
     CLOSE_MS_MAX = 2000, /* for session.close when the client ends */
 
+    GRANTS_FEW = 4,     /* need no table, whose slots would all miss the processor's cache */
     GRANT_SLOTS = 4096, /* of a table; tokens of one leader are consecutive, and so fill it evenly */
 };
 /* The first id of requests that belong to no session; those in the session stay below. */
@@ -270,7 +271,7 @@ enum grant_state { GRANT_HELD, GRANT_UNCERTAIN, GRANT_ENDED };
 
 struct lsc_grant {
     struct lsc_grant *next, *prev;
-    LIST_ENTRY(lsc_grant) in_slot; /* of core->grants_by_token */
+    LIST_ENTRY(lsc_grant) in_slot; /* of core->few_grants or core->grants_by_token */
     enum grant_state state;
     unsigned references; /* holds and calls, and one while anything is owed */
     unsigned owed;       /* releases, due at `owed_at` */
@@ -338,7 +339,9 @@ struct lsc_core {
     struct boot_time limit_told_until; /* and not again before */
     struct boot_time calls_due; /* not later than the earliest due or retry_at of all calls */
     struct lsc_grant *grants;
-    LIST_HEAD(, lsc_grant) grants_by_token[GRANT_SLOTS];
+    size_t grants_count;
+    LIST_HEAD(grant_slot, lsc_grant) few_grants; /* up to GRANTS_FEW; the others are in */
+    struct grant_slot *grants_by_token;          /* GRANT_SLOTS; NULL until it is needed */
     unsigned held_count;    /* grants in GRANT_HELD */
     unsigned owing_count;   /* grants that owe releases */
     bool joined_unknown;    /* a grant was first heard of by an acquire that joined it */

@@ -27,9 +27,22 @@ uint64_t lsc_lead_ms(const struct lsc_core *core, uint64_t ttl_ms)
 
 /* ---- grants ---- */
 
+/* @return NULL without memory. */
+static struct grant_slot *slot_for(struct lsc_core *core, uint64_t token)
+{
+    if (core->grants_count < GRANTS_FEW) {
+        return &core->few_grants;
+    }
+    if (core->grants_by_token == NULL) {
+        core->grants_by_token = calloc(GRANT_SLOTS, sizeof *core->grants_by_token);
+    }
+    return core->grants_by_token == NULL ? NULL : &core->grants_by_token[token % GRANT_SLOTS];
+}
+
 static struct lsc_grant *grant_create(struct lsc_core *core, const uint8_t *key, size_t key_bytes, uint64_t token)
 {
-    struct lsc_grant *grant = malloc(sizeof(*grant) + key_bytes + 1);
+    struct grant_slot *slot = slot_for(core, token);
+    struct lsc_grant *grant = slot == NULL ? NULL : malloc(sizeof(*grant) + key_bytes + 1);
     if (grant == NULL) {
         return NULL;
     }
@@ -41,7 +54,8 @@ static struct lsc_grant *grant_create(struct lsc_core *core, const uint8_t *key,
         core->grants->prev = grant;
     }
     core->grants = grant;
-    LIST_INSERT_HEAD(&core->grants_by_token[token % GRANT_SLOTS], grant, in_slot);
+    LIST_INSERT_HEAD(slot, grant, in_slot);
+    core->grants_count++;
     core->held_count++;
     return grant;
 }
@@ -59,14 +73,24 @@ void lsc_grant_unref(struct lsc_core *core, struct lsc_grant *grant)
         grant->next->prev = grant->prev;
     }
     LIST_REMOVE(grant, in_slot);
+    core->grants_count--;
     free(grant);
+}
+
+static struct lsc_grant *find_in(const struct lsc_core *core, const struct grant_slot *slot, uint64_t token)
+{
+    struct lsc_grant *grant = LIST_FIRST(slot);
+    while (grant != NULL && (grant->token != token || grant->session_id != core->session.id)) {
+        grant = LIST_NEXT(grant, in_slot);
+    }
+    return grant;
 }
 
 struct lsc_grant *lsc_grant_find(const struct lsc_core *core, uint64_t token)
 {
-    struct lsc_grant *grant = LIST_FIRST(&core->grants_by_token[token % GRANT_SLOTS]);
-    while (grant != NULL && (grant->token != token || grant->session_id != core->session.id)) {
-        grant = LIST_NEXT(grant, in_slot);
+    struct lsc_grant *grant = find_in(core, &core->few_grants, token);
+    if (grant == NULL && core->grants_by_token != NULL) {
+        grant = find_in(core, &core->grants_by_token[token % GRANT_SLOTS], token);
     }
     return grant;
 }
