@@ -7,8 +7,9 @@ import struct
 import msgpack
 
 from limit_stories import cluster, main, one_node, refused
-from raw_client import (ACQUIRE, BACKUP, CHANGE, DAY_MS, FORCE_RELEASE, GET, INVALID, LIST,
-                        MALFORMED, NOT_FOUND, OK, PING, SESSION_LIST, Connection, Session, frame)
+from raw_client import (ACCESS_APPLY, ACQUIRE, BACKUP, CHANGE, DAY_MS, FORCE_RELEASE, GET,
+                        IDENTITY_LIST, INVALID, LIST, MALFORMED, NOT_FOUND, OK, PING, SESSION_LIST,
+                        Connection, Session, frame)
 
 
 def fields(directory):
@@ -29,6 +30,7 @@ def fields(directory):
             ("limit", 65535, 1, lambda n: client.command(ACQUIRE, "p", 2, 1, n, 0, False, 0, None)),
             ("max", 256, 1, lambda n: client.query(LIST, "", "", n)),
             ("max", 256, 1, lambda n: client.query(SESSION_LIST, 0, n)),
+            ("after", 255, 1, lambda n: client.query(IDENTITY_LIST, "i" * n, 1)),
         ):
             refused(client.call(make(limit + step)), INVALID, rf"{name}.*\b{limit}\b")
             client.done(make(limit))
@@ -46,6 +48,15 @@ def fields(directory):
         assert Connection(nodes.endpoints, "a" * 128).hello[1] == OK
         hello = Connection(nodes.endpoints, "a" * 129).hello
         assert hello[1] == MALFORMED and "128" in hello[8], hello
+        assert Connection(nodes.endpoints, password="p" * 128).hello[1] != MALFORMED
+        hello = Connection(nodes.endpoints, password="p" * 129).hello
+        assert hello[1] == MALFORMED and "128" in hello[8], hello
+
+        def rules(size):
+            text = b"[long]\nidentity = dns:" + b"i" * (size - 4)
+            return client.request(ACCESS_APPLY, 0, True, text)
+        refused(client.call(rules(256)), INVALID, "identity.*255")
+        client.done(rules(255))
 
 
 def padded_ping(size):

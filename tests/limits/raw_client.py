@@ -11,7 +11,7 @@ import msgpack
 
 OPEN, RENEW, ACQUIRE, RELEASE, SET_VALUE = 1, 2, 10, 12, 14
 GET, LIST, SESSION_LIST, FENCE_CHECK, FORCE_RELEASE, KILL = 20, 21, 23, 24, 30, 31
-PING, CHANGE, BACKUP = 42, 44, 45
+PING, CHANGE, BACKUP, ACCESS_APPLY, IDENTITY_LIST = 42, 44, 45, 50, 53
 FIRST_EVENT = 100
 
 OK, STALE_REQUEST, WINDOW_FULL, LIMIT_REACHED, NOT_FOUND = 0, 9, 11, 12, 13
@@ -36,7 +36,7 @@ class Connection:
 
     opened = []
 
-    def __init__(self, address, agent="limits"):
+    def __init__(self, address, agent="limits", password=""):
         host, port = address.split(":")
         self.socket = socket.create_connection((host, int(port)), SILENCE_S)
         self.socket.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
@@ -45,7 +45,7 @@ class Connection:
         self.ids = itertools.count(1)
         self.events = []
         self.was_compressed = False
-        self.send(["LOCKSTEP", 2, 2, 0, agent])
+        self.send(["LOCKSTEP", 2, 2, 0, agent, *((0, password) if password else ())])
         self.hello = self.read_message()
 
     @classmethod
@@ -72,7 +72,7 @@ class Connection:
     def reply(self):
         while message := self.read_message():
             if message[0] < FIRST_EVENT:
-                is_query = GET <= message[0] < FORCE_RELEASE
+                is_query = GET <= message[0] < FORCE_RELEASE or message[0] == IDENTITY_LIST
                 return Reply(message[1], message[2], message[5 if is_query else 4:])
             self.events.append(message)
         raise ConnectionError("the node has closed the connection")
