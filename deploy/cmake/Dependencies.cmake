@@ -2,6 +2,7 @@
 #
 #   uv lz4 msgpack xxhash crypto ssl  always
 #   raft jansson microhttpd           if LOCKSTEP_PROGRAMS
+#   uring                             if LOCKSTEP_PROGRAMS; the library alone uses its header if that is there
 #   systemd                           if also LOCKSTEP_SYSTEMD; LOCKSTEP_HAVE_SYSTEMD says so
 #   cmocka                            if LOCKSTEP_TESTS
 #
@@ -40,6 +41,9 @@ if(LOCKSTEP_PROGRAMS)
     lockstep_dependency(raft raft)
     lockstep_dependency(jansson jansson)
     lockstep_dependency(microhttpd libmicrohttpd>=0.9.75)
+    lockstep_dependency(uring liburing>=2.3)
+else()
+    pkg_search_module(uring QUIET liburing>=2.3)
 endif()
 if(LOCKSTEP_TESTS)
     lockstep_dependency(cmocka cmocka>=1.1.5)

@@ -9,6 +9,7 @@
 #include "protocol/stream/stream_internal.h"
 
 enum {
+    READS_PER_POLL = 32, /* as in libuv */
     RECORD_TEXT_BYTES = 16 * 1024,
     /* Encrypted output goes to the socket when it has this size, or is complete. */
     ENCRYPTED_BYTES = 96 * 1024,
@@ -26,7 +27,7 @@ static uv_stream_t *socket_of(struct stream *stream)
     return (uv_stream_t *)&stream->tcp;
 }
 
-static bool is_inherited(const struct stream *stream)
+bool stream_is_inherited(const struct stream *stream)
 {
     return stream->events->is_inherited != NULL && stream->events->is_inherited(stream->ctx);
 }
@@ -46,6 +47,7 @@ struct stream_group *stream_group_create(uv_loop_t *loop, size_t read_bytes)
     struct stream_group *group = malloc(sizeof *group + STREAM_RECORD_BYTES + read_bytes);
     if (group != NULL) {
         group->loop = loop;
+        group->batch = NULL;
         group->read_bytes = read_bytes;
         proto_buffer_init(&group->encrypted, ENCRYPTED_BYTES_MAX);
     }
@@ -78,6 +80,7 @@ void stream_fail(struct stream *stream, int error, const char *why)
 
 void stream_fail_socket(struct stream *stream, int error)
 {
+    error = stream->write_error != 0 ? stream->write_error : error;
     stream_fail(stream, error, error == UV_EOF ? "it closed the connection" : uv_strerror(error));
 }
 
@@ -104,6 +107,7 @@ static void on_closed(uv_handle_t *handle)
 void stream_close(struct stream *stream)
 {
     if (stream->state < STREAM_CLOSING) {
+        stream_batch_settle(stream);
         move(stream, STREAM_CLOSING);
         uv_close((uv_handle_t *)&stream->tcp, on_closed);
     }
@@ -124,13 +128,10 @@ static void on_written(uv_write_t *request, int status)
     }
 }
 
-static int send_parts(struct stream *stream, const uv_buf_t *parts, unsigned count)
+/* Give libuv what the socket has not taken. `written` is the result of the attempt. */
+static int queue_rest(struct stream *stream, const uv_buf_t *parts, unsigned count, size_t size,
+                      int written)
 {
-    size_t size = 0;
-    for (unsigned i = 0; i < count; i++) {
-        size += parts[i].len;
-    }
-    int written = size == 0 ? 0 : uv_try_write(socket_of(stream), parts, count);
     if (written < 0 && written != UV_EAGAIN) {
         return written;
     }
@@ -161,6 +162,31 @@ static int send_parts(struct stream *stream, const uv_buf_t *parts, unsigned cou
     }
     stream->unsent += rest.len;
     return 0;
+}
+
+static int send_parts(struct stream *stream, const uv_buf_t *parts, unsigned count)
+{
+    size_t size = 0;
+    for (unsigned i = 0; i < count; i++) {
+        size += parts[i].len;
+    }
+    if (size == 0) {
+        return 0;
+    }
+    stream_batch_settle(stream);
+    if (stream->write_error != 0 || stream_batch_write(stream, parts, count, size)) {
+        return stream->write_error;
+    }
+    return queue_rest(stream, parts, count, size, uv_try_write(socket_of(stream), parts, count));
+}
+
+void stream_finish_write(struct stream *stream, void *data, size_t size, int result)
+{
+    const uv_buf_t part = {.base = data, .len = size};
+    stream->write_error = queue_rest(stream, &part, 1, size, result == UV_ENOBUFS ? 0 : result);
+    if (stream->write_error != 0) {
+        (void)shutdown(stream_socket(stream), SHUT_RDWR); /* S1: the next read tells the owner */
+    }
 }
 
 int stream_send_buffer(struct stream *stream, struct proto_buffer *bytes)
@@ -231,6 +257,7 @@ int stream_shutdown(struct stream *stream)
         tls_session_shutdown(stream->session, &stream->group->encrypted);
         error = stream_send_buffer(stream, &stream->group->encrypted);
     }
+    stream_batch_settle(stream);
     return error != 0 ? error : uv_shutdown(&stream->shutdown, socket_of(stream), NULL);
 }
 
@@ -275,7 +302,9 @@ static void on_buffer(uv_handle_t *handle, size_t suggested, uv_buf_t *ret_buffe
     const struct stream *stream = handle->data;
     (void)suggested;
     ret_buffer->base = (char *)stream_input(stream);
-    ret_buffer->len = is_inherited(stream) ? 0 : stream_handshake_room(stream);
+    /* Without a buffer, libuv leaves the socket alone and reports UV_ENOBUFS. */
+    bool is_left = stream_is_inherited(stream) || stream_batch_reads(stream);
+    ret_buffer->len = is_left ? 0 : stream_handshake_room(stream);
 }
 
 static void on_read(uv_stream_t *socket, ssize_t size, const uv_buf_t *buffer)
@@ -283,11 +312,14 @@ static void on_read(uv_stream_t *socket, ssize_t size, const uv_buf_t *buffer)
     struct stream *stream = socket->data;
     (void)buffer;
     if (size > 0 && stream->state == STREAM_OPEN) {
+        stream->reads_much = size >= STREAM_BATCH_BYTES / 2;
         deliver(stream, (size_t)size);
     } else if (size > 0) {
         stream_handshake_feed(stream, (size_t)size);
-    } else if (is_inherited(stream)) {
+    } else if (stream_is_inherited(stream)) {
         stream_pause(stream, true);
+    } else if (size == UV_ENOBUFS && stream_batch_reads(stream)) {
+        stream_batch_read(stream);
     } else if (size < 0) {
         stream_handshake_interrupt(stream, (int)size);
     }
@@ -312,15 +344,45 @@ void stream_pause(struct stream *stream, bool paused)
     stream_update_reading(stream);
 }
 
-/* libuv finds the end of the stream by itself. */
+/* libuv finds the end of the stream by itself. @return whether the read has filled the buffer. */
+static bool read_once(struct stream *stream)
+{
+    if (stream->state != STREAM_OPEN || !stream->reading || stream_is_inherited(stream)) {
+        return false;
+    }
+    size_t room = stream->group->read_bytes;
+    ssize_t size = recv(stream_socket(stream), stream_input(stream), room, MSG_DONTWAIT);
+    if (size > 0) {
+        deliver(stream, (size_t)size);
+    }
+    return size == (ssize_t)room;
+}
+
 void stream_poll(struct stream *stream)
 {
-    if (stream->state == STREAM_OPEN && stream->reading) {
-        ssize_t size = recv(stream_socket(stream), stream_input(stream), stream->group->read_bytes,
-                            MSG_DONTWAIT);
-        if (size > 0) {
-            deliver(stream, (size_t)size);
-        }
+    LOCKSTEP_ASSERT(stream->group->batch == NULL); /* a batch may hold earlier bytes */
+    (void)read_once(stream);
+}
+
+void stream_finish_read(struct stream *stream, const void *data, int result)
+{
+    if (stream->state != STREAM_OPEN || result == UV_EAGAIN || stream_is_inherited(stream)) {
+        return;
+    }
+    if (result <= 0) {
+        stream_fail_socket(stream, result == 0 ? UV_EOF : result);
+        return;
+    }
+    if (stream->session == NULL) {
+        stream->events->received(stream->ctx, data, (size_t)result);
+    } else {
+        memcpy(stream_input(stream), data, (size_t)result);
+        deliver(stream, (size_t)result);
+    }
+    stream->reads_much = result == STREAM_BATCH_BYTES;
+    bool has_more = stream->reads_much;
+    for (unsigned i = 0; has_more && i < READS_PER_POLL; i++) { /* stream_batch B1 */
+        has_more = read_once(stream);
     }
 }
 
@@ -376,7 +438,7 @@ int stream_adopt(struct stream *stream, int fd)
 static void on_connected(uv_connect_t *request, int status)
 {
     struct stream *stream = request->handle->data;
-    if (stream->state != STREAM_NEW || is_inherited(stream)) {
+    if (stream->state != STREAM_NEW || stream_is_inherited(stream)) {
         return;
     }
     if (status != 0) {

@@ -108,7 +108,8 @@ size_t stream_unsent(const struct stream *stream);
 
 /* Stop or continue reading. Bytes that came with the handshake still follow `opened`. */
 void stream_pause(struct stream *stream, bool paused);
-/* Read once, without waiting for the loop. Not from an event of the same group. */
+/* Read once, without waiting for the loop. Not from an event of the same group, and not for a
+ * stream in a batch. */
 void stream_poll(struct stream *stream);
 /* End our direction after the unsent bytes. Reading continues. At most once. */
 int stream_shutdown(struct stream *stream);

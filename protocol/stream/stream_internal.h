@@ -1,11 +1,11 @@
-/* What the files of a stream share. Only stream.c touches the socket. */
+/* What the files of a stream share. Only stream.c and stream_batch.c touch the socket. */
 #ifndef LOCKSTEP_PROTOCOL_STREAM_STREAM_INTERNAL_H
 #define LOCKSTEP_PROTOCOL_STREAM_STREAM_INTERNAL_H
 
 #include <sys/queue.h>
 
 #include "protocol/assert.h"
-#include "protocol/stream/stream.h"
+#include "protocol/stream/stream_batch.h"
 #include "protocol/stream/tls_session.h"
 
 /* A stream only moves down this list. */
@@ -46,6 +46,7 @@ struct stream_handshake {
 struct stream_group {
     uv_loop_t *loop;
     size_t read_bytes;
+    struct stream_batch *batch;    /* or NULL */
     struct proto_buffer encrypted; /* empty between calls */
     uint8_t buffer[];              /* STREAM_RECORD_BYTES, then read_bytes for the socket */
 };
@@ -65,6 +66,9 @@ struct stream {
     size_t unsent;
     enum stream_state state;
     bool connects, paused, reading, ended;
+    bool read_batched, write_batched; /* it is in that list of the batch */
+    bool reads_much;                  /* more than a batch has room for */
+    int write_error;                  /* of a collected write */
 };
 
 /* ---- stream.c ---- */
@@ -78,6 +82,21 @@ void stream_open(struct stream *stream, size_t size);
 uint8_t *stream_input(const struct stream *stream);
 void stream_update_reading(struct stream *stream);
 void stream_free(struct stream *stream);
+bool stream_is_inherited(const struct stream *stream);
+/* The batch has made a transfer. `result` is bytes or -errno. A write causes no event. */
+void stream_finish_read(struct stream *stream, const void *data, int result);
+void stream_finish_write(struct stream *stream, void *data, size_t size, int result);
+
+/* ---- stream_batch.c ---- */
+
+/* Whether the batch reads for libuv. */
+bool stream_batch_reads(const struct stream *stream);
+/* Its socket is readable. Events of any stream in the batch may run. */
+void stream_batch_read(struct stream *stream);
+/* @return whether the batch has collected these `size` bytes. */
+bool stream_batch_write(struct stream *stream, const uv_buf_t *parts, unsigned count, size_t size);
+/* Send its collected write, if it has one. */
+void stream_batch_settle(struct stream *stream);
 
 /* ---- stream_handshake.c ---- */
 

@@ -1,7 +1,8 @@
 # TLS: the stream and its credentials alone, then real nodes and clients. See docs/tls.md.
-set(link lockstep_stream PkgConfig::ssl PkgConfig::crypto)
-lockstep_test(tls_credentials SOURCES credentials_test.c made_certificates.c LINK ${link})
-lockstep_test(tls_stream SOURCES stream_test.c made_certificates.c LINK ${link} LABELS unit tsan)
+lockstep_library(lockstep_test_streams SOURCES made_certificates.c stream_pairs.c
+    PUBLIC_LINK lockstep_stream PkgConfig::ssl PkgConfig::crypto PkgConfig::cmocka)
+lockstep_test(tls_credentials SOURCES credentials_test.c LINK lockstep_test_streams)
+lockstep_test(tls_stream SOURCES stream_test.c LINK lockstep_test_streams LABELS unit tsan)
 target_link_options(test_tls_stream PRIVATE -Wl,--wrap=tls_session_handshake)
 
 find_package(Python3 REQUIRED COMPONENTS Interpreter)

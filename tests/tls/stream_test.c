@@ -1,44 +1,11 @@
-/* Pairs of streams on the loopback. The tests can stop the worker before each of its jobs. */
+/* Plain and TLS streams. The tests can stop the worker before each of its jobs. */
 #include <pthread.h>
 #include <semaphore.h>
 #include <signal.h>
 #include <stdatomic.h>
-#include <stdio.h>
-#include <string.h>
 #include <unistd.h>
 
-#include "protocol/stream/stream_internal.h"
-#include "tests/tls/made_certificates.h"
-
-enum { SIDES_MAX = 128, PATTERN_PERIOD = 251, PART_BYTES_MAX = 70000 };
-
-struct side {
-    struct stream *stream; /* NULL: closed */
-    bool opened, ended, inherited;
-    size_t sent, received;
-    unsigned drained;
-    int error;
-    char why[TLS_MESSAGE_BYTES];
-};
-
-struct pair {
-    struct side *client, *server;
-};
-
-static uv_loop_t loop;
-static uv_timer_t tick;
-static uv_tcp_t listener;
-static struct stream_group *group;
-static struct stream_security server, client;
-static struct side sides[SIDES_MAX];
-static unsigned sides_count;
-static char pattern[PATTERN_PERIOD + PART_BYTES_MAX];
-
-#define RUN_UNTIL(condition)                                     \
-    for (uint64_t limit = uv_now(&loop) + 30000; !(condition);) { \
-        assert_true(uv_now(&loop) < limit);                      \
-        (void)uv_run(&loop, UV_RUN_ONCE);                        \
-    }
+#include "tests/tls/stream_pairs.h"
 
 /* ---- the worker's gate ---- */
 
@@ -75,139 +42,17 @@ const char *__tsan_default_suppressions(void)
     return "race:libcrypto.so\nrace:libssl.so\n";
 }
 
-/* ---- the owners ---- */
-
-static void on_opened(void *ctx)
-{
-    struct side *side = ctx;
-    assert_false(side->opened || side->error != 0);
-    side->opened = true;
-}
-
-static void on_received(void *ctx, const uint8_t *data, size_t size)
-{
-    struct side *side = ctx;
-    assert_true(side->opened && !side->ended && side->error == 0);
-    assert_in_range(size, 1, STREAM_READ_BYTES_MIN + STREAM_RECORD_BYTES);
-    assert_int_equal(memcmp(data, pattern + side->received % PATTERN_PERIOD, size), 0);
-    side->received += size;
-}
-
-static void on_drained(void *ctx)
-{
-    ((struct side *)ctx)->drained++;
-}
-
-static void on_ended(void *ctx)
-{
-    ((struct side *)ctx)->ended = true;
-}
-
-static void on_failed(void *ctx, int error, const char *why)
-{
-    struct side *side = ctx;
-    assert_int_equal(side->error, 0);
-    side->error = error;
-    (void)snprintf(side->why, sizeof side->why, "%s", why);
-    stream_close(side->stream);
-}
-
-static void on_closed(void *ctx)
-{
-    ((struct side *)ctx)->stream = NULL;
-}
-
-static bool is_inherited(void *ctx)
-{
-    return ((struct side *)ctx)->inherited;
-}
-
-static struct side *side_create(const struct stream_security *security)
-{
-    static const struct stream_events events = {on_opened, on_received, on_drained,  on_failed,
-                                                on_closed, on_ended,    is_inherited};
-    assert_true(sides_count < SIDES_MAX);
-    struct side *side = &sides[sides_count++];
-    *side = (struct side){.stream = stream_create(group, security, &events, side)};
-    return side;
-}
-
-static void on_connection(uv_stream_t *socket, int status)
-{
-    assert_int_equal(status, 0);
-    assert_int_equal(stream_accept(side_create(&server)->stream, socket), 0);
-}
-
-static struct pair connect_pair(void)
-{
-    struct sockaddr_storage address;
-    int size = sizeof address;
-    struct side *side = side_create(&client);
-    assert_int_equal(uv_tcp_getsockname(&listener, (struct sockaddr *)&address, &size), 0);
-    assert_int_equal(stream_connect(side->stream, (struct sockaddr *)&address), 0);
-    RUN_UNTIL(&sides[sides_count - 1] != side)
-    return (struct pair){side, side + 1};
-}
-
-/* In three parts, of which one is empty. */
-static void send_pattern(struct side *side, size_t size)
-{
-    RUN_UNTIL(side->opened)
-    char *from = pattern + side->sent % PATTERN_PERIOD;
-    const uv_buf_t parts[] = {{from, size / 3}, {from, 0}, {from + size / 3, size - size / 3}};
-    assert_int_equal(stream_write_parts(side->stream, parts, 3), 0);
-    side->sent += size;
-}
-
-static void use(struct stream_security *security, const char *ca, const char *file)
-{
-    tls_credentials_unref(security->credentials);
-    security->credentials = ca != NULL ? made_load(ca, file, false) : NULL;
-}
-
-static void on_tick(uv_timer_t *timer)
-{
-    uv_stop(timer->loop);
-}
-
 static int set_up(void **state)
 {
-    const struct sockaddr_in address = {.sin_family = AF_INET, .sin_addr = {htonl(INADDR_LOOPBACK)}};
-    (void)state;
-    sides_count = 0;
     jobs = 0;
-    assert_int_equal(sem_init(&permits, 0, 0) + uv_loop_init(&loop), 0);
-    group = stream_group_create(&loop, STREAM_READ_BYTES_MIN);
-    server = (struct stream_security){.mode = STREAM_EITHER, .worker = stream_worker_create(&loop)};
-    client = (struct stream_security){.mode = STREAM_TLS};
-    use(&server, "ca", "node");
-    use(&client, "ca", "web");
-    assert_int_equal(uv_timer_init(&loop, &tick) + uv_tcp_init(&loop, &listener), 0);
-    assert_int_equal(uv_timer_start(&tick, on_tick, 1, 1), 0);
-    assert_int_equal(uv_tcp_bind(&listener, (const struct sockaddr *)&address, 0), 0);
-    return uv_listen((uv_stream_t *)&listener, SIDES_MAX, on_connection);
+    assert_int_equal(sem_init(&permits, 0, 0), 0);
+    return pairs_begin(state);
 }
 
 static int tear_down(void **state)
 {
-    (void)state;
-    for (unsigned i = 0; i < sides_count; i++) {
-        if (sides[i].stream != NULL) {
-            stream_close(sides[i].stream);
-        }
-    }
     open_gate();
-    stream_worker_close(server.worker);
-    uv_close((uv_handle_t *)&tick, NULL);
-    uv_close((uv_handle_t *)&listener, NULL);
-    (void)uv_run(&loop, UV_RUN_DEFAULT);
-    for (unsigned i = 0; i < sides_count; i++) {
-        assert_null(sides[i].stream);
-    }
-    use(&server, NULL, NULL);
-    use(&client, NULL, NULL);
-    stream_group_free(group);
-    return uv_loop_close(&loop);
+    return pairs_end(state);
 }
 
 /* ---- the tests ---- */
@@ -397,7 +242,7 @@ static void bytes_and_the_end_may_follow_the_handshake_at_once(void **state)
 static void clients_may_leave_at_any_step(void **state)
 {
     (void)state;
-    for (unsigned i = 0; i < SIDES_MAX / 2 - 1; i++) {
+    for (unsigned i = 0; i < 63; i++) {
         struct pair pair = connect_pair();
         for (unsigned turn = 0; turn < i % 8; turn++) {
             (void)uv_run(&loop, UV_RUN_ONCE);
@@ -441,8 +286,5 @@ int main(void)
     };
     (void)signal(SIGPIPE, SIG_IGN);
     loop_thread = pthread_self();
-    for (size_t i = 0; i < sizeof pattern; i++) {
-        pattern[i] = (char)(i % PATTERN_PERIOD);
-    }
     return cmocka_run_group_tests(tests, made_begin, made_end);
 }
