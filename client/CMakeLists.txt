@@ -1,8 +1,8 @@
-# liblockstep. core/ decides; driver.c and link.c give it a socket and a clock on a libuv loop; blocking_api.c and async_api.c candidate.c are the
+# liblockstep. core/ decides; driver.c and link.c give it a socket and a clock on a libuv loop; blocking_api.c and async_api.c are the
 # two ways to call it.
 lockstep_library(lockstep_client
     SOURCES access_api.c async_api.c candidate.c backup.c blocking_api.c cancel.c client_identity.c driver.c greetings.c held.c link.c operation.c probe.c process.c steady_clock.c survey.c
-            version.c
+            shared_batch.c version.c
     INCLUDE include
     PUBLIC_LINK lockstep_access lockstep_client_core lockstep_protocol lockstep_stream PkgConfig::uv pthread)
 set_source_files_properties(version.c PROPERTIES COMPILE_DEFINITIONS "LOCKSTEP_VERSION=\"${PROJECT_VERSION}\"")

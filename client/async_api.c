@@ -243,7 +243,9 @@ int lockstep_async_create(struct uv_loop_s *loop, const struct lockstep_options 
                           struct lockstep_async **ret_async)
 {
     struct client_options checked;
-    int result = options_init(&checked, options);
+    enum ring_choice ring = RING_AUTO;
+    int result = shared_batch_choice(&ring);
+    result = result != LOCKSTEP_OK ? result : options_init(&checked, options);
     if (result != LOCKSTEP_OK) {
         return result;
     }
@@ -257,6 +259,7 @@ int lockstep_async_create(struct uv_loop_s *loop, const struct lockstep_options 
         free(async);
         return result;
     }
+    async->driver->batch = shared_batch_join(loop, ring);
     *ret_async = async;
     return result_set(LOCKSTEP_OK, "%s", "");
 }

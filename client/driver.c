@@ -334,6 +334,15 @@ static void on_handle_closed(uv_handle_t *handle)
     driver_turn(driver);
 }
 
+static void on_batch_closed(void *ctx)
+{
+    struct driver *driver = ctx;
+    (void)pthread_mutex_lock(&driver->mutex);
+    driver->handles--;
+    (void)pthread_mutex_unlock(&driver->mutex);
+    driver_turn(driver);
+}
+
 static void close_handles(struct driver *driver)
 {
     driver->closing_handles = true;
@@ -382,6 +391,12 @@ void driver_turn(struct driver *driver)
         close_handles(driver);
     } else if (!driver->closing_handles && (more || driver->drop_wanted || driver->connect_wanted)) {
         (void)uv_idle_start(&driver->soon, on_soon);
+    } else if (!driver->tick_wanted && driver->out.size == 0 && !atomic_load(&driver->cancel_fired)) {
+        (void)uv_idle_stop(&driver->soon); /* this turn has done what its callbacks poked for */
+    }
+    if (driver->closing_handles && driver->links == 0 && driver->batch != NULL) {
+        driver->handles += shared_batch_leave(driver->batch, on_batch_closed, driver);
+        driver->batch = NULL;
     }
     bool is_over = driver->handles == 0 && driver->links == 0 && driver->greetings == NULL;
     if (driver->closing_handles && is_over && driver->closed != NULL) {

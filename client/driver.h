@@ -25,6 +25,7 @@
 #include "client/core/client_core.h"
 #include "client/core/options.h"
 #include "client/core/result.h"
+#include "client/shared_batch.h"
 #include "client/steady_clock.h"
 #include "protocol/buffer.h"
 
@@ -62,6 +63,7 @@ struct driver {
 
     uv_loop_t *loop;
     pthread_t loop_thread;
+    struct shared_batch *batch; /* or NULL */
     uv_async_t wake; /* from other threads */
     uv_idle_t soon;  /* from the loop's own: when all that was polled is handled, and before it polls again */
     uv_poll_t timer; /* on timer_fd, a timerfd of CLOCK_BOOTTIME: libuv's timers would sleep along with the machine */
