@@ -5,6 +5,7 @@ lockstep_library(lockstep_storage
     SOURCES
         disk_posix.c
         disk_real.c
+        disk_ring.c
         disk_thread.c
         folder.c
         log.c
@@ -23,4 +24,4 @@ lockstep_library(lockstep_storage
         snapshots_read.c
         snapshots_write.c
     PUBLIC_LINK lockstep_base lockstep_protocol PkgConfig::uv
-    PRIVATE_LINK PkgConfig::xxhash Threads::Threads)
+    PRIVATE_LINK PkgConfig::uring PkgConfig::xxhash Threads::Threads)

@@ -51,11 +51,28 @@ struct disk_ops {
 /* Two lanes, so that writing a snapshot never stands before a log write. */
 enum disk_lane { DISK_LANE_LOG = 0, DISK_LANE_SNAPSHOT = 1, DISK_LANES = 2 };
 
+/* A write() and, with `sync`, a sync() of at least these bytes. */
+struct disk_write {
+    struct disk_file *file;
+    const void *data;
+    size_t size;
+    uint64_t offset;
+    bool sync;
+    int error; /* -errno, if the implementation made the write in place of `work` */
+};
+
+enum { DISK_JOB_WRITES_MAX = 2 };
+
 struct disk_job {
     void (*work)(struct disk_job *job); /* on the worker: touches only what the job owns */
     void (*done)(struct disk_job *job); /* on the loop; may free the job */
+    /* Optional: `work` only makes these writes, in order, until one fails. The implementation may make them itself. It may
+     * also begin them and then run `work`, but never after a failure. */
+    struct disk_write *writes;
+    unsigned writes_count;
     struct disk_job *next;              /* the implementation's */
     uint64_t log_write_ns;              /* the implementation's */
+    bool on_log_lane;                   /* the implementation's */
 };
 
 struct disk {

@@ -1,4 +1,4 @@
-/* The real disk's inside: disk_real.c (directory, lock), disk_posix.c (files), disk_thread.c (workers). */
+/* The real disk's inside: disk_real.c (directory, lock), disk_posix.c (files), disk_thread.c (workers), disk_ring.c. */
 #ifndef LOCKSTEP_NODE_STORAGE_DISK_INTERNAL_H
 #define LOCKSTEP_NODE_STORAGE_DISK_INTERNAL_H
 
@@ -6,6 +6,10 @@
 #include <stdatomic.h>
 
 #include "node/storage/disk_real.h"
+
+struct disk_file {
+    int fd;
+};
 
 struct disk_queue {
     struct disk_job *first, *last;
@@ -25,6 +29,7 @@ struct disk_threads {
     struct disk_lane_thread lanes[DISK_LANES];
     struct disk_queue finished; /* their done() is due on the loop */
     bool stopping;
+    unsigned log_jobs; /* of the log's lane, until their done(); for the loop only */
     uv_async_t async;
     void (*log_written)(void *ctx, uint64_t took_us); /* disk_real_observe() */
     void *log_written_ctx;
@@ -37,12 +42,15 @@ struct disk_real {
     int lock;
     atomic_int failure; /* disk_real_failure() */
     struct disk_threads threads;
+    struct disk_ring *ring; /* or NULL */
     void (*closed)(void *ctx);
     void *ctx;
 };
 
 /* Whether an errno is about the machine's state and not the data's: see disk_real_failure(). */
 bool disk_error_may_pass(int error);
+/* Remember an errno for disk_real_failure(). @return -error. */
+int disk_failed(struct disk_real *disk, int error);
 
 /* Where a write takes new space each time, a node would stop on a full disk although it has reserved its log. btrfs does so, unless a file
  * was created in a directory that forbids it. Files that are there already keep doing so. */
@@ -54,6 +62,17 @@ void disk_threads_submit(struct disk_threads *threads, unsigned lane, struct dis
 void disk_threads_finish(struct disk_threads *threads);
 /* Wait for running jobs, drop the queued ones, end the threads; then `closed`, from the loop. */
 void disk_threads_stop(struct disk_threads *threads, void (*closed)(struct disk_threads *threads));
+
+void disk_queue_push(struct disk_queue *queue, struct disk_job *job);
+struct disk_job *disk_queue_pop(struct disk_queue *queue);
+/* Tell the observer, and call the job's `done`. */
+void disk_job_report(const struct disk_threads *threads, struct disk_job *job);
+
+/* The same as for the threads, for the log's lane. */
+void disk_ring_submit(struct disk_ring *ring, struct disk_job *job);
+void disk_ring_finish(struct disk_ring *ring);
+/* Wait for the running job, and drop the others. The loop frees the ring. */
+void disk_ring_close(struct disk_ring *ring);
 
 extern const struct disk_ops disk_real_ops;
 

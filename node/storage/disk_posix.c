@@ -16,10 +16,6 @@
 
 #include "protocol/assert.h"
 
-struct disk_file {
-    int fd;
-};
-
 static int directory_of(struct disk *disk)
 {
     return ((struct disk_real *)disk)->directory;
@@ -41,16 +37,19 @@ bool disk_error_may_pass(int error)
     }
 }
 
+int disk_failed(struct disk_real *disk, int error)
+{
+    int none = 0;
+    if (disk_error_may_pass(error)) {
+        (void)atomic_compare_exchange_strong(&disk->failure, &none, error); /* the first counts */
+    }
+    return -error;
+}
+
 /* -errno, and remembered. */
 static int failed(struct disk *disk)
 {
-    int error = errno;
-    int none = 0;
-    if (disk_error_may_pass(error)) {
-        (void)atomic_compare_exchange_strong(&((struct disk_real *)disk)->failure, &none,
-                                             error); /* the first counts */
-    }
-    return -error;
+    return disk_failed((struct disk_real *)disk, errno);
 }
 
 int disk_real_failure(const struct disk *disk)
@@ -242,7 +241,12 @@ static int posix_list(struct disk *disk, const char *name, void (*each)(void *ct
 
 static void posix_submit(struct disk *disk, unsigned lane, struct disk_job *job)
 {
-    disk_threads_submit(&((struct disk_real *)disk)->threads, lane, job);
+    struct disk_real *real = (struct disk_real *)disk;
+    if (real->ring != NULL && lane == DISK_LANE_LOG) {
+        disk_ring_submit(real->ring, job);
+    } else {
+        disk_threads_submit(&real->threads, lane, job);
+    }
 }
 
 const struct disk_ops disk_real_ops = {

@@ -205,7 +205,11 @@ void disk_real_observe(struct disk *disk, void (*log_written)(void *ctx, uint64_
 
 void disk_real_finish(struct disk *disk)
 {
-    disk_threads_finish(&((struct disk_real *)disk)->threads);
+    struct disk_real *real = (struct disk_real *)disk;
+    if (real->ring != NULL) {
+        disk_ring_finish(real->ring);
+    }
+    disk_threads_finish(&real->threads);
 }
 
 void disk_real_close(struct disk *disk, void (*closed)(void *ctx), void *ctx)
@@ -213,5 +217,9 @@ void disk_real_close(struct disk *disk, void (*closed)(void *ctx), void *ctx)
     struct disk_real *real = (struct disk_real *)disk;
     real->closed = closed;
     real->ctx = ctx;
+    if (real->ring != NULL) {
+        disk_ring_close(real->ring);
+        real->ring = NULL;
+    }
     disk_threads_stop(&real->threads, on_stopped);
 }

@@ -19,6 +19,8 @@ enum disk_refusal {
  *         to do. */
 struct disk *disk_real_open(uv_loop_t *loop, const char *path, enum disk_refusal *ret_refusal, char *message,
                             size_t message_size);
+/* Make small writes of the log through io_uring from now on. @return 0, or -errno if the worker keeps making them. */
+int disk_real_use_ring(struct disk *disk);
 /* The files of a directory that another process may hold, to read them: no lock, no jobs. @return NULL with errno. */
 struct disk *disk_real_view(const char *path);
 void disk_real_view_close(struct disk *disk);

@@ -8,7 +8,7 @@
 
 #include "protocol/assert.h"
 
-static void push(struct disk_queue *queue, struct disk_job *job)
+void disk_queue_push(struct disk_queue *queue, struct disk_job *job)
 {
     job->next = NULL;
     if (queue->first == NULL) {
@@ -19,7 +19,7 @@ static void push(struct disk_queue *queue, struct disk_job *job)
     queue->last = job;
 }
 
-static struct disk_job *pop(struct disk_queue *queue)
+struct disk_job *disk_queue_pop(struct disk_queue *queue)
 {
     struct disk_job *job = queue->first;
     if (job != NULL) {
@@ -47,7 +47,7 @@ static void *run_lane(void *arg)
     struct disk_threads *threads = lane->threads;
     lock(threads);
     while (!threads->stopping) {
-        struct disk_job *job = pop(&lane->queue);
+        struct disk_job *job = disk_queue_pop(&lane->queue);
         if (job == NULL) {
             (void)pthread_cond_wait(&lane->wake, &threads->mutex);
             continue;
@@ -55,15 +55,23 @@ static void *run_lane(void *arg)
         unlock(threads);
         uint64_t began_ns = uv_hrtime();
         job->work(job);
-        job->log_write_ns = lane == &threads->lanes[DISK_LANE_LOG] ? uv_hrtime() - began_ns : 0;
+        job->log_write_ns = job->on_log_lane ? uv_hrtime() - began_ns : 0;
         lock(threads);
-        push(&threads->finished, job);
+        disk_queue_push(&threads->finished, job);
         unlock(threads);
         (void)uv_async_send(&threads->async);
         lock(threads);
     }
     unlock(threads);
     return NULL;
+}
+
+void disk_job_report(const struct disk_threads *threads, struct disk_job *job)
+{
+    if (job->log_write_ns != 0 && threads->log_written != NULL) {
+        threads->log_written(threads->log_written_ctx, job->log_write_ns / 1000);
+    }
+    job->done(job);
 }
 
 /* A wake-up may stand for several jobs, or for none that is left. What done() submits and finishes at once comes with the
@@ -74,14 +82,12 @@ void disk_threads_finish(struct disk_threads *threads)
     struct disk_queue finished = threads->finished;
     threads->finished = (struct disk_queue){NULL, NULL};
     unlock(threads);
-    for (struct disk_job *job = pop(&finished); job != NULL; job = pop(&finished)) {
+    for (struct disk_job *job = disk_queue_pop(&finished); job != NULL; job = disk_queue_pop(&finished)) {
         if (threads->stopping) { /* Written by this thread only; a done() before this one closed the disk. */
             return;
         }
-        if (job->log_write_ns != 0 && threads->log_written != NULL) {
-            threads->log_written(threads->log_written_ctx, job->log_write_ns / 1000);
-        }
-        job->done(job);
+        threads->log_jobs -= job->on_log_lane;
+        disk_job_report(threads, job);
     }
 }
 
@@ -126,8 +132,10 @@ int disk_threads_start(struct disk_threads *threads, uv_loop_t *loop, bool *ret_
 void disk_threads_submit(struct disk_threads *threads, unsigned lane, struct disk_job *job)
 {
     LOCKSTEP_ASSERT(lane < DISK_LANES);
+    job->on_log_lane = lane == DISK_LANE_LOG;
+    threads->log_jobs += job->on_log_lane;
     lock(threads);
-    push(&threads->lanes[lane].queue, job);
+    disk_queue_push(&threads->lanes[lane].queue, job);
     unlock(threads);
     (void)pthread_cond_signal(&threads->lanes[lane].wake);
 }

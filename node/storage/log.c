@@ -56,6 +56,14 @@ bool log_check(struct log_failure *failure, int64_t error, const char *operation
     return false;
 }
 
+bool log_perform(struct log *log, const struct disk_write *write, const char *name, struct log_failure *failure)
+{
+    const struct disk_ops *ops = log->disk->ops;
+    int rv = ops->write(log->disk, write->file, write->data, write->size, write->offset);
+    return log_check(failure, rv, "write to", name) &&
+           (!write->sync || log_check(failure, ops->sync(log->disk, write->file), "sync", name));
+}
+
 void log_failure_text(const struct log_failure *failure, char *message, size_t message_size)
 {
     if (failure->error == -ENOSPC || failure->error == -EDQUOT) {

@@ -23,9 +23,11 @@ enum {
     LOG_SEGMENT_BYTES_DEFAULT = 16 * 1024 * 1024,
     LOG_CACHE_BYTES_DEFAULT = 4 * 1024 * 1024,
     LOG_WRITE_BYTES_MAX = 4 * 1024 * 1024, /* of one write, unless one record is larger */
+    LOG_SMALL_WRITE_BYTES = 64 * 1024,     /* the loop encodes so much itself */
     LOG_ENTRY_BYTES_MAX = 64 * 1024 * 1024,
     LOG_ZERO_BYTES = 128 * 1024,     /* zeroed and synced at a time */
     LOG_WATERMARK_SYNC_WRITES = 128, /* log writes between two syncs of the watermark */
+    LOG_WATERMARK_BYTES = 48,
     LOG_MESSAGE_BYTES = 512,
 };
 
@@ -79,8 +81,10 @@ struct log_watermark {
     unsigned slot;
     unsigned unsynced; /* writes into `slot` since the last sync */
     uint64_t serial;
-    uint64_t sequence; /* records up to it were durable */
+    uint64_t sequence; /* records up to it were durable, or will be before `bytes` are written */
+    uint8_t bytes[LOG_WATERMARK_BYTES];
 };
+#define LOG_WATERMARK_NAME "log/watermark"
 
 /* What failed in a job, for the message. */
 struct log_failure {
@@ -89,8 +93,11 @@ struct log_failure {
     char name[LOG_NAME_BYTES];
 };
 
+enum { LOG_STEP_RECORDS, LOG_STEP_WATERMARK, LOG_STEPS };
+
 struct log_write {
     struct disk_job job;
+    struct disk_write steps[LOG_STEPS];
     struct log *log;
     bool active;
     struct log_segment *segment;
@@ -153,6 +160,8 @@ void log_fail(struct log *log, const struct log_failure *failure);
 void log_failure_text(const struct log_failure *failure, char *message, size_t message_size);
 /* @return false, with `failure` filled, if error < 0. */
 bool log_check(struct log_failure *failure, int64_t error, const char *operation, const char *name);
+/* Make a write to the file `name`, and wait for it. @return as log_check(). */
+bool log_perform(struct log *log, const struct disk_write *write, const char *name, struct log_failure *failure);
 /* durable or released moved. */
 void log_settle(struct log *log);
 
@@ -195,7 +204,9 @@ enum log_watermark_state {
 bool log_watermark_open(struct log *log, enum log_watermark_state *ret_state, struct log_failure *failure);
 /* Make it, or make it afresh, durable. */
 bool log_watermark_create(struct log *log, struct log_failure *failure);
-/* On the worker of a write, or in log_open. */
+/* The write that moves it to `sequence`. Make it when these records are durable, and before the next call. */
+struct disk_write log_watermark_advance(struct log *log, uint64_t sequence, bool sync);
+/* Both at once, in log_open. */
 bool log_watermark_write(struct log *log, uint64_t sequence, bool sync, struct log_failure *failure);
 
 #endif

@@ -20,10 +20,10 @@
 #include "node/storage/log_internal.h"
 #include "protocol/little_endian.h"
 
-enum { MARK_BYTES = 48, MARK_SLOT_BYTES = 4096, MARK_VERSION = 1 };
+enum { MARK_BYTES = LOG_WATERMARK_BYTES, MARK_SLOT_BYTES = 4096, MARK_VERSION = 1 };
 
 static const uint8_t magic[8] = {'L', 'S', 'M', 'A', 'R', 'K', 0, 0};
-static const char name[] = "log/watermark";
+static const char name[] = LOG_WATERMARK_NAME;
 
 static uint32_t checksum(const uint8_t *bytes)
 {
@@ -111,25 +111,30 @@ bool log_watermark_create(struct log *log, struct log_failure *failure)
            log_check(failure, log->disk->ops->sync_dir(log->disk, "log"), "sync directory", "log");
 }
 
-bool log_watermark_write(struct log *log, uint64_t sequence, bool sync, struct log_failure *failure)
+struct disk_write log_watermark_advance(struct log *log, uint64_t sequence, bool sync)
 {
     struct log_watermark *mark = &log->watermark;
-    uint8_t bytes[MARK_BYTES];
     LOCKSTEP_ASSERT(sequence >= mark->sequence);
     mark->sequence = sequence;
     mark->serial++;
-    encode(log, bytes);
-    if (!log_check(
-            failure,
-            log->disk->ops->write(log->disk, mark->file, bytes, sizeof bytes, mark->slot * MARK_SLOT_BYTES),
-            "write to", name)) {
-        return false;
-    }
     mark->unsynced++;
-    if (!sync && mark->unsynced < LOG_WATERMARK_SYNC_WRITES) {
-        return true;
+    encode(log, mark->bytes);
+    const struct disk_write write = {
+        .file = mark->file,
+        .data = mark->bytes,
+        .size = sizeof mark->bytes,
+        .offset = mark->slot * (uint64_t)MARK_SLOT_BYTES,
+        .sync = sync || mark->unsynced >= LOG_WATERMARK_SYNC_WRITES,
+    };
+    if (write.sync) {
+        mark->unsynced = 0;
+        mark->slot = 1 - mark->slot;
     }
-    mark->unsynced = 0;
-    mark->slot = 1 - mark->slot;
-    return log_check(failure, log->disk->ops->sync(log->disk, mark->file), "sync", name);
+    return write;
+}
+
+bool log_watermark_write(struct log *log, uint64_t sequence, bool sync, struct log_failure *failure)
+{
+    const struct disk_write write = log_watermark_advance(log, sequence, sync);
+    return log_perform(log, &write, name, failure);
 }

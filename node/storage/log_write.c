@@ -1,7 +1,7 @@
 /* Group commit. One write is under way at a time: whatever is appended meanwhile goes out with the next, as one write
  * and one sync of one segment. Owns log->write; decides L1 (what is durable) and the order of records (L2).
  *
- *   idle --log_write_start()--> the worker encodes, writes, syncs, moves the watermark --write_done()--> idle, or the next
+ *   idle --log_write_start()--> encode; the disk writes, syncs, moves the watermark --write_done()--> idle, or the next
  *
  * A write never spans segments: what does not fit goes into the next segment by the next write. So every record's `batch`
  * attests that all writes before its own were synced, and that is how recovery knows rot from a torn tail (L3). */
@@ -10,7 +10,7 @@
 
 #include "node/storage/log_internal.h"
 
-/* ---- on the worker ---- */
+/* ---- on the worker; a small write is encoded on the loop ---- */
 
 static uint8_t *encode_record(const struct log_write *write, struct log_record *record, uint8_t *out)
 {
@@ -61,16 +61,12 @@ static void write_work(struct disk_job *job)
         ops->close(log->disk, write->sealed);
         write->sealed = NULL;
     }
-    encode(write);
-    int rv = ops->write(log->disk, write->segment->file, write->buffer, write->size, write->offset);
-    if (!log_check(&write->failure, rv, "write to", name)) {
-        return;
+    if (job->writes_count == 0) {
+        encode(write);
     }
-    rv = ops->sync(log->disk, write->segment->file);
-    if (!log_check(&write->failure, rv, "sync", name)) {
-        return;
+    if (log_perform(log, &write->steps[LOG_STEP_RECORDS], name, &write->failure)) {
+        (void)log_perform(log, &write->steps[LOG_STEP_WATERMARK], LOG_WATERMARK_NAME, &write->failure);
     }
-    (void)log_watermark_write(log, write->last_sequence, write->sync_watermark, &write->failure);
 }
 
 /* ---- on the loop ---- */
@@ -92,6 +88,18 @@ static void call_waiters(struct log_reset_waiter *waiter)
     }
 }
 
+/* If the disk has made the steps itself, it has left their errors in them. */
+static void check_steps(struct log_write *write)
+{
+    if (write->steps[LOG_STEP_RECORDS].error != 0) {
+        char name[LOG_NAME_BYTES];
+        log_segment_name(write->segment->number, name);
+        (void)log_check(&write->failure, write->steps[LOG_STEP_RECORDS].error, "write to", name);
+    } else {
+        (void)log_check(&write->failure, write->steps[LOG_STEP_WATERMARK].error, "write to", LOG_WATERMARK_NAME);
+    }
+}
+
 static void write_done(struct disk_job *job)
 {
     struct log_write *write = (struct log_write *)job;
@@ -101,6 +109,7 @@ static void write_done(struct disk_job *job)
     for (size_t i = 0; i < write->count; i++) {
         log_entry_unref(write->entries[i]);
     }
+    check_steps(write);
     if (write->failure.error != 0) {
         log_fail(log, &write->failure);
         return;
@@ -210,6 +219,19 @@ static void submit(struct log *log, struct log_write *write)
     write->active = true;
     write->failure.error = 0;
     write->job = (struct disk_job){.work = write_work, .done = write_done};
+    write->steps[LOG_STEP_RECORDS] = (struct disk_write){
+        .file = write->segment->file,
+        .data = write->buffer,
+        .size = write->size,
+        .offset = write->offset,
+        .sync = true,
+    };
+    write->steps[LOG_STEP_WATERMARK] = log_watermark_advance(log, write->last_sequence, write->sync_watermark);
+    if (write->sealed == NULL && write->size <= LOG_SMALL_WRITE_BYTES) {
+        encode(write);
+        write->job.writes = write->steps;
+        write->job.writes_count = LOG_STEPS;
+    }
     log->jobs++;
     log->disk->ops->submit(log->disk, DISK_LANE_LOG, &write->job);
 }

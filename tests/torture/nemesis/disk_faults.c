@@ -5,10 +5,12 @@
  *
  *   D1  A write that is to fail writes the first half of its bytes, as a disk that ends in the middle does.
  *   D2  A sync that is to fail does not sync. (The pages stay, as nobody cuts the machine's power.)
- *   D3  A delay is over as soon as the nemesis takes it back, so that a heal is one for calls under way, too. */
+ *   D3  A delay is over as soon as the nemesis takes it back, so that a heal is one for calls under way, too.
+ *   D4  While there is a fault, writes through io_uring write nothing. The node then repeats them with the calls above. */
 #include <dlfcn.h>
 #include <errno.h>
 #include <fcntl.h>
+#include <liburing.h>
 #include <pthread.h>
 #include <stdatomic.h>
 #include <stdbool.h>
@@ -39,6 +41,7 @@ static pthread_once_t once = PTHREAD_ONCE_INIT;
 static ssize_t (*real_pwrite)(int, const void *, size_t, off_t);
 static int (*real_fdatasync)(int);
 static int (*real_fsync)(int);
+static int (*real_submit)(struct io_uring *);
 static int (*real_fallocate)(int, int, off_t, off_t);
 static int (*real_ftruncate)(int, off_t);
 
@@ -63,6 +66,7 @@ static void set_up(void)
     *(void **)&real_fsync = dlsym(RTLD_NEXT, "fsync");
     *(void **)&real_fallocate = dlsym(RTLD_NEXT, "fallocate");
     *(void **)&real_ftruncate = dlsym(RTLD_NEXT, "ftruncate");
+    *(void **)&real_submit = dlsym(RTLD_NEXT, "io_uring_submit");
     map_control();
 }
 
@@ -116,6 +120,19 @@ static int faulty_truncate(int fd, off_t size)
 {
     (void)pthread_once(&once, set_up);
     return fails(&control->allocate_errno) ? -1 : real_ftruncate(fd, size);
+}
+
+/* D4 */
+int io_uring_submit(struct io_uring *ring)
+{
+    (void)pthread_once(&once, set_up);
+    bool has_fault = control->write_delay_us != 0 || control->sync_delay_us != 0 || control->write_errno != 0 ||
+                     control->sync_errno != 0;
+    for (unsigned at = ring->sq.sqe_head; has_fault && at != ring->sq.sqe_tail; at++) {
+        struct io_uring_sqe *entry = &ring->sq.sqes[at & ring->sq.ring_mask];
+        entry->len = entry->opcode == IORING_OP_WRITE ? 0 : entry->len;
+    }
+    return real_submit(ring);
 }
 
 int fdatasync(int fd)

@@ -211,7 +211,7 @@ static void jobs_of_a_lane_run_and_complete_in_order(void **state)
     set_up(&fixture);
     for (unsigned i = 0; i < 500; i++) {
         for (unsigned lane = 0; lane < DISK_LANES; lane++) {
-            jobs[lane][i] = (struct numbered){{work_numbered, done_numbered, NULL, 0},
+            jobs[lane][i] = (struct numbered){{.work = work_numbered, .done = done_numbered},
                                               i,
                                               &worked[lane],
                                               &finished[lane],
@@ -248,7 +248,7 @@ static void a_closed_disk_calls_nothing_back(void **state)
     static struct disk_job jobs[100];
     set_up(&fixture);
     for (unsigned i = 0; i < 100; i++) {
-        jobs[i] = (struct disk_job){work_nothing, done_never, NULL, 0};
+        jobs[i] = (struct disk_job){.work = work_nothing, .done = done_never};
         fixture.disk->ops->submit(fixture.disk, i % 2, &jobs[i]);
     }
     tear_down(&fixture);
