@@ -66,6 +66,7 @@ if(LOCKSTEP_TESTS)
         tests/limits
         tests/relay
         tests/tls
+        tests/ring
         tests/access
         tests/http
         tests/monitoring

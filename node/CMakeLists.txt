@@ -7,9 +7,9 @@ if(LOCKSTEP_HAVE_SYSTEMD)
 endif()
 
 lockstep_library(lockstep_node
-    SOURCES certificates.c http_child.c loop.c node.c node_measure.c node_relay.c node_seams.c node_stop.c
+    SOURCES certificates.c http_child.c loop.c node.c node_measure.c node_relay.c node_rings.c node_seams.c node_stop.c
     PUBLIC_LINK lockstep_core lockstep_settings lockstep_replica lockstep_peers lockstep_sockets PkgConfig::uv
-    PRIVATE_LINK ${notify_link})
+    PRIVATE_LINK PkgConfig::uring ${notify_link})
 target_compile_definitions(lockstep_node PRIVATE "LOCKSTEP_VERSION=\"${PROJECT_VERSION}\"")
 # The day of the build, in Unix seconds: no right wall clock is earlier (formation O3).
 string(TIMESTAMP built "%s" UTC)
@@ -20,6 +20,7 @@ if(LOCKSTEP_HAVE_SYSTEMD)
 endif()
 
 lockstep_executable(lockstepd SOURCES main.c LINK lockstep_node lockstep_recovery INSTALL)
+set_target_properties(lockstepd PROPERTIES LOCKSTEP_LTO ON)
 target_compile_definitions(lockstepd PRIVATE "LOCKSTEP_VERSION=\"${PROJECT_VERSION}\"")
 
 # deploy/lockstepd.service and messages name it.

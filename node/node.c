@@ -165,7 +165,10 @@ static enum node_exit clients_open(struct node *node)
     address.port = listener_port(node->listener);
     address_format(&address, node->client_address, sizeof(node->client_address));
     node->connections_max = connections_room(node);
+    node->batch = stream_batch_create(&node->uv);
+    LOCKSTEP_ASSERT(node->batch != NULL);
     const struct connections_options options = {
+        .batch = node->batch,
         .count_max = core_connections_with_spare(node->connections_max),
         .spare_count = core_connections_with_spare(node->connections_max) - node->connections_max,
         .request_bytes_max = PROTO_REQUEST_BODY_BYTES_MAX,
@@ -359,6 +362,7 @@ static void serve(struct node *node)
     };
     node_relay_open(node);
     loop_start(node->loop, &parts);
+    node_rings_start(node);
     announce(node);
     (void)uv_run(&node->uv,
                  UV_RUN_DEFAULT); /* what it returns says only that handles are left, and they are */
@@ -386,6 +390,7 @@ static void clients_close(struct node *node)
 {
     listener_close(node->listener);
     connections_close_all(node->connections, true);
+    stream_batch_close(node->batch, NULL, NULL);
 }
 
 static void tell_end(struct node *node)
@@ -425,6 +430,7 @@ enum node_exit node_run(const struct config *config, struct logger *logger)
 {
     struct node node = {.config = config, .logger = logger};
     enum node_exit code;
+    node_rings_probe(&node);
     int error = uv_loop_init(&node.uv);
     if (error != 0) {
         (void)snprintf(node.message, sizeof(node.message), "cannot create the event loop: %s", uv_strerror(error));

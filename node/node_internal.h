@@ -37,6 +37,8 @@ struct node {
     struct disk *disk;
     struct listener *listener; /* NULL once closed */
     struct connections *connections;
+    struct stream_batch *batch; /* of the connections */
+    int ring_error;             /* of node_rings_probe() */
     unsigned connections_max; /* the setting, or what the limit of open files allows */
     struct core *core;
     struct link *link;
@@ -65,6 +67,11 @@ uint64_t node_now_us(void *ctx);
 void node_count_turn(void *ctx, uint64_t took_us);
 void node_count_log_write(void *ctx, uint64_t took_us);
 void node_measure(void *ctx, struct metrics *metrics);
+
+/* node_rings.c. The probe forks, so it comes before threads, locks and sockets. */
+void node_rings_probe(struct node *node);
+/* After the disk and the connections were opened. */
+void node_rings_start(struct node *node);
 
 /* node_stop.c */
 void node_signals_open(struct node *node);

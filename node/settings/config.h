@@ -46,6 +46,7 @@ typedef uint64_t config_type_LEVEL;    /* enum logger_level */
 typedef uint64_t config_type_FORMAT;   /* enum logger_format */
 typedef uint64_t config_type_TLS;      /* enum config_tls */
 typedef uint64_t config_type_AUDIT;    /* enum core_audit */
+typedef uint64_t config_type_SWITCH;   /* 0: off, 1: on */
 typedef struct config_text config_type_IDENTITIES; /* separated by single spaces */
 typedef struct config_text config_type_PATH;
 typedef struct config_text config_type_ADDRESS;

@@ -95,7 +95,7 @@ static const char *key_argument(enum config_key key, char ret_argument[CONFIG_AL
     char *rest = NULL;
     size_t used = 0;
     if (strcmp(types[key], "CHECK") != 0 && strcmp(types[key], "LEVEL") != 0 && strcmp(types[key], "FORMAT") != 0 &&
-        strcmp(types[key], "TLS") != 0 && strcmp(types[key], "AUDIT") != 0) {
+        strcmp(types[key], "TLS") != 0 && strcmp(types[key], "AUDIT") != 0 && strcmp(types[key], "SWITCH") != 0) {
         return strcmp(types[key], "PATH") == 0 ? "PATH" : "VALUE";
     }
     (void)config_key_allowed(key, allowed); /* "error, warning, info or debug" */

@@ -4,7 +4,7 @@
  *  field      member of struct config; its unit is that of the type
  *  name       key in the file; flag --<name>; environment variable LOCKSTEPD_<NAME>, dashes as underscores
  *  section    the file's section
- *  type       NUMBER; DURATION (milliseconds); SIZE (bytes); CHECK, LEVEL, FORMAT, TLS, AUDIT (a choice);
+ *  type       NUMBER; DURATION (milliseconds); SIZE (bytes); CHECK, LEVEL, FORMAT, TLS, AUDIT, SWITCH (a choice);
  *             IDENTITIES; PATH; ADDRESS; CLUSTER; PEERS
  *  default    as it would be written; "" where there is none
  *  min, max   in the type's unit; of an ADDRESS, min is the port if none is written; 0, 0 where they mean nothing
@@ -51,6 +51,9 @@
       "Maximum size of all locks, values and sessions in memory. Beyond it, the cluster refuses new keys and "      \
       "larger values. The smallest value of all nodes counts. 0B selects a quarter of the memory that the node "    \
       "may use.")                                                                                                   \
+    X(io_uring, "io-uring", "node", SWITCH, "on", 0, 0,                                                             \
+      "Use io_uring for the sockets of clients and for the log. If the kernel or a container forbids it, the "      \
+      "node says so once and works as with off.")                                                                   \
                                                                                                                     \
     X(listen, "listen", "clients", ADDRESS, "127.0.0.1:7400", CONFIG_CLIENT_PORT, 0,                                \
       "Address and port for clients. The default port is 7400, and port 0 picks a free one. Other nodes send "      \

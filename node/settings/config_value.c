@@ -31,6 +31,7 @@ static const struct unit no_units[] = {{"", 1}, {NULL, 0}};
 static const char *const level_names[] = {"error", "warning", "info", "debug", NULL};
 static const char *const tls_names[] = {"off", "accept", "require", NULL};
 static const char *const audit_names[] = {"off", "changes", "all", NULL};
+static const char *const switch_names[] = {"off", "on", NULL};
 static const char *const format_names[] = {"logfmt", "json", NULL};
 static const char *const check_names[] = {"off", "sampled", "always", NULL};
 
@@ -212,6 +213,7 @@ CHOICE(LEVEL, level_names)
 CHOICE(FORMAT, format_names)
 CHOICE(TLS, tls_names)
 CHOICE(AUDIT, audit_names)
+CHOICE(SWITCH, switch_names)
 
 /* ---- texts ---- */
 

@@ -25,6 +25,7 @@ struct connections *connections_create(uv_loop_t *loop, const struct connections
     LOCKSTEP_ASSERT(all != NULL);
     all->streams = stream_group_create(loop, READ_BYTES);
     LOCKSTEP_ASSERT(all->streams != NULL);
+    stream_group_set_batch(all->streams, options->batch);
     all->options = *options;
     all->handler = *handler;
     all->logger = logger;
@@ -169,7 +170,7 @@ bool connections_send(struct connections *all, uint64_t number, const void *fram
     }
     /* The bound on all together hits those that already make us wait, not whoever comes next. */
     bool over_total =
-        all->queued_bytes + size > all->options.queue_total_bytes_max && connection->unsent > 0;
+        all->queued_bytes + size > all->options.queue_total_bytes_max && stream_unsent(connection->stream) > 0;
     if (connection_queued(connection) + size > all->options.queue_bytes_max || over_total ||
         !proto_buffer_append(&connection->out, frame, size)) {
         connection_doom(connection, LOGGER_WARNING,
@@ -461,6 +462,7 @@ bool connections_have_work(const struct connections *all)
 void connections_write(struct connections *all)
 {
     struct connection *connection;
+    stream_batch_cork(all->options.batch);
     for (unsigned i = 0; i < CONNECTIONS_WRITTEN_MAX && (connection = TAILQ_FIRST(&all->dirty)) != NULL; i++) {
         TAILQ_REMOVE(&all->dirty, connection, dirties);
         connection->dirty = false;
@@ -471,6 +473,7 @@ void connections_write(struct connections *all)
             connection_flush(connection);
         }
     }
+    stream_batch_uncork(all->options.batch);
 }
 
 void connections_reap(struct connections *all)

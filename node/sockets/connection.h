@@ -23,7 +23,7 @@
 #include "node/base/logger.h"
 #include "node/base/local_time.h"
 #include "protocol/message.h"
-#include "protocol/stream/stream.h"
+#include "protocol/stream/stream_batch.h"
 
 struct connections;
 
@@ -39,6 +39,7 @@ struct connections_options {
     unsigned tcp_timeout_ms;      /* TCP_USER_TIMEOUT */
     uint64_t cluster_id, node_id; /* said in the refusal */
     const struct stream_security *security; /* read for each new connection; NULL: TLS is off */
+    struct stream_batch *batch;             /* may be NULL */
 };
 
 enum { CONNECTIONS_MAX = 1125000, CONNECTIONS_CLOSED_MAX = 256, CONNECTIONS_WRITTEN_MAX = 256 };

@@ -145,7 +145,7 @@ class Cluster:
         with open(f"{self.data(number)}.log", encoding="utf-8", errors="replace") as file:
             return file.read()
 
-    def start(self, number, programs, **settings):
+    def start(self, number, programs, wrapper=(), **settings):
         """Start a node with the programs in a directory. Returns before it takes part."""
         peer, client = self.addresses[number - 1]
         peers = [f"{i}={'/'.join(both)}" for i, both in enumerate(self.addresses, start=1)]
@@ -155,7 +155,7 @@ class Cluster:
                  **{key.replace("_", "-"): value for key, value in settings.items()}}
         flags = [f"--{key}={value}" for key, value in every.items()]
         with open(f"{self.data(number)}.log", "ab") as log:
-            self.processes[number] = spawn([f"{programs}/bin/lockstepd", *flags],
+            self.processes[number] = spawn([*wrapper, f"{programs}/bin/lockstepd", *flags],
                                            stdin=subprocess.DEVNULL, stdout=log, stderr=log)
 
     def start_all(self, programs, **settings):

@@ -142,6 +142,8 @@ class Workshop:
         if junit.exists():
             for case in ElementTree.parse(junit).getroot().iter("testcase"):
                 state = {"run": "passed", "fail": "failed"}.get(case.get("status"), "not run")
+                if case.find("skipped[@message='SKIP_RETURN_CODE=77']") is not None:
+                    state = "skipped"
                 results[case.get("name")] = Result(state, failed_case(case) if state == "failed" else "")
         return results
 

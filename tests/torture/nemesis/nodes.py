@@ -77,6 +77,7 @@ class Node:
         peer, client = self.world.network.endpoints(self.name, self.moved)
         values = dict(self.world.settings)
         values["node-id"] = self.number
+        values["io-uring"] = "on" if self.number % 2 else "off"
         values["data-dir"] = os.path.join(self.disk.directory, "data")
         values["listen"] = client
         values["peer-listen"] = peer

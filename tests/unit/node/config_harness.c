@@ -16,6 +16,7 @@ const struct sample samples[CONFIG_KEYS_COUNT] = {
     {"data-dir", "/tmp/x", ""},
     {"shutdown-timeout", "7s", "7"},
     {"state-max", "32MiB", "32MB"},
+    {"io-uring", "off", "1"},
     {"listen", "[::1]:80", "::1:80"},
     {"connections-max", "5", "1000001"},
     {"connection-queue-max", "2MiB", "2MB"},

@@ -82,6 +82,8 @@ static void on_read(void *ctx, size_t bytes)
     f->record.reads++;
 }
 
+static struct stream_batch *batch;
+
 static int set_up_with(unsigned count_max)
 {
     char message[256];
@@ -91,7 +93,10 @@ static int set_up_with(unsigned count_max)
     assert_int_equal(pipe2(fixture->log_fds, O_NONBLOCK | O_CLOEXEC), 0);
     fixture->logger = (struct logger){.fd = fixture->log_fds[1], .level = LOGGER_DEBUG};
     assert_int_equal(uv_loop_init(&fixture->loop), 0);
+    batch = stream_batch_create(&fixture->loop);
+    (void)stream_batch_start(batch); /* as in the node: with io_uring if it is allowed */
     const struct connections_options options = {
+        .batch = batch,
         .count_max = count_max,
         .request_bytes_max = PROTO_REQUEST_BODY_BYTES_MAX,
         .queue_bytes_max = QUEUE_BYTES,
@@ -136,6 +141,7 @@ int tear_down(void **state)
     (void)state;
     listener_close(fixture->listener);
     connections_close_all(fixture->connections, true);
+    stream_batch_close(batch, NULL, NULL);
     assert_int_equal(uv_run(&fixture->loop, UV_RUN_DEFAULT), 0);
     assert_true(connections_empty(fixture->connections));
     assert_int_equal(fixture->record.opened, fixture->record.closed);
