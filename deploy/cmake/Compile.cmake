@@ -52,6 +52,14 @@ if(NOT LOCKSTEP_FUZZ AND NOT LOCKSTEP_ASAN AND NOT LOCKSTEP_TSAN)
     add_link_options(-Wl,-z,relro,-z,now)
 endif()
 
+# A request passes many small functions in different files, so the node and the shared library are optimised at link time.
+# The objects hold ordinary code too, with which the many other programs link as fast as without.
+if(PROJECT_IS_TOP_LEVEL AND CMAKE_BUILD_TYPE STREQUAL "Release" AND CMAKE_C_COMPILER_ID STREQUAL "GNU"
+   AND NOT CMAKE_C_FLAGS MATCHES "-f(no-)?lto")
+    add_compile_options(-flto -ffat-lto-objects -fno-plt)
+    add_link_options("$<IF:$<BOOL:$<TARGET_PROPERTY:LOCKSTEP_LTO>>,-flto=auto,-fno-lto>")
+endif()
+
 function(lockstep_compile target)
     target_compile_options(${target} PRIVATE
         ${lockstep_warnings} $<$<BOOL:${LOCKSTEP_WERROR}>:-Werror>
