@@ -18,7 +18,7 @@
  *  P9  A leader that hears no majority may be deposed, and know only an earlier new directory. So
  *      its report of progress keeps the directory that the request names.
  *  P10  A removal waits until a majority of the others has stored an entry that is newer than the request. A member that has
- *      just failed still seems to answer, and without it the removal could be neither committed nor undone. */
+ *      just failed still seems to answer, and without it no leader could commit or undo the removal. */
 #include <inttypes.h>
 #include <stdio.h>
 #include <string.h>

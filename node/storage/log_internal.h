@@ -23,7 +23,7 @@ enum {
     LOG_SEGMENT_BYTES_DEFAULT = 16 * 1024 * 1024,
     LOG_CACHE_BYTES_DEFAULT = 4 * 1024 * 1024,
     LOG_WRITE_BYTES_MAX = 4 * 1024 * 1024, /* of one write, unless one record is larger */
-    LOG_SMALL_WRITE_BYTES = 64 * 1024,     /* the loop encodes so much itself */
+    LOG_SMALL_WRITE_BYTES = 64 * 1024,     /* the loop encodes writes up to this size */
     LOG_ENTRY_BYTES_MAX = 64 * 1024 * 1024,
     LOG_ZERO_BYTES = 128 * 1024,     /* zeroed and synced at a time */
     LOG_WATERMARK_SYNC_WRITES = 128, /* log writes between two syncs of the watermark */

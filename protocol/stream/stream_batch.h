@@ -8,7 +8,7 @@
  *      write, the shutdown or the close of its stream.
  *  B3  Writes are collected only within a cork. So none is left when the loop waits. Among events,
  *      a write waits for at most STREAM_BATCH_DELAY_NS and one more event.
- *  B4  In a child process of fork(), the batch neither reads nor writes an inherited socket.
+ *  B4  In a child process of fork(), the batch does not touch an inherited socket.
  *
  * Two things differ for the owner of a stream. A collected write counts in stream_unsent() only
  * after the socket has refused it. And one `received` may follow a stream_pause() that was called

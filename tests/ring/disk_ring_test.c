@@ -113,7 +113,7 @@ static void run_with_file_limit(rlim_t bytes)
     assert_int_equal(setrlimit(RLIMIT_FSIZE, &before), 0);
 }
 
-/* disk_ring U2. No test can cut the power, so this one looks at what the kernel is asked for. */
+/* disk_ring U2. No test can cut the power, so this one checks the flags of the writes. */
 static void the_mark_follows_a_durable_record(void **state)
 {
     (void)state;

@@ -72,7 +72,7 @@ static void a_member_that_has_just_failed_does_not_count_for_a_removal(void **st
     story.cluster->replacement.node_id = 0;
     cluster_isolate(story.cluster, story.lost, false);
     cluster_run(story.cluster, 3000);
-    assert_int_equal(cluster_status(story.cluster, story.leader).members_count, 3); /* it was refused */
+    assert_int_equal(cluster_status(story.cluster, story.leader).members_count, 3); /* the refusal is final */
     story.cluster->fatal_expected = true;
     (void)replica_change_members(story.cluster->nodes[story.leader].replica,
                                  (struct local_time){story.cluster->now_ms}, &removal);
