@@ -28,9 +28,9 @@ def is_allowed():
 
 
 def rings(pid):
-    """Of each ring of a process: whether it has completed anything."""
+    """Of each ring of a process, oldest first: whether it has completed anything."""
     found = []
-    for path in pathlib.Path(f"/proc/{pid}/fd").iterdir():
+    for path in sorted(pathlib.Path(f"/proc/{pid}/fd").iterdir(), key=lambda fd: int(fd.name)):
         with contextlib.suppress(FileNotFoundError):
             if "io_uring" in os.readlink(path):
                 facts = pathlib.Path(f"/proc/{pid}/fdinfo/{path.name}").read_text("ascii")
@@ -58,28 +58,31 @@ def node(directory, **settings):
         yield nodes
 
 
-def clients_choose(directory):
+def clients_choose(directory, of_libuv, deadly):
     is_filtered = "Seccomp:\t0" not in pathlib.Path("/proc/self/status").read_text("ascii")
     pathlib.Path(f"{directory}/liburing.so.2").write_text("no library\n", "ascii")
     ring_on = ("env", "LOCKSTEP_IO_URING=On")
     with node(directory) as nodes:
-        check(load(nodes, *ring_on) == [True], "the clients do not use their ring")
-        check(load(nodes) == ([] if is_filtered else [True]), "auto has chosen wrongly")
-        check(not load(nodes, *ring_on, clients=7), "few clients have a ring")
-        for wrapper in (("env", "LOCKSTEP_IO_URING=off"), (DENY, "kill"), (*ring_on, DENY, "error"),
+        def ours(*wrapper, **options):
+            return load(nodes, *wrapper, **options)[of_libuv:]
+
+        check(ours(*ring_on) == [True], "the clients do not use their ring")
+        check(ours() == ([] if is_filtered else [True]), "auto has chosen wrongly")
+        check(not ours(*ring_on, clients=7), "few clients have a ring")
+        for wrapper in (("env", "LOCKSTEP_IO_URING=off"), (DENY, deadly), (*ring_on, DENY, "error"),
                         (*ring_on, f"LD_LIBRARY_PATH={directory}")):
-            check(not load(nodes, *wrapper), f"{wrapper}: the clients have a ring")
+            check(not ours(*wrapper), f"{wrapper}: the clients have a ring")
         wrong = subprocess.run(["env", "LOCKSTEP_IO_URING=1", f"{BIN}/lockstep", "-e",
                                 nodes.endpoints, "lock", "k", "--", "true"],
                                capture_output=True, text=True, check=False, timeout=60)
         check(wrong.returncode > 0 and "auto, on or off" in wrong.stderr, wrong.stderr)
         cluster.wait_until("the use of both rings of the node",
-                           lambda: rings(nodes.processes[1].pid) == [True, True])
+                           lambda: rings(nodes.processes[1].pid)[of_libuv:] == [True, True])
         check(nodes.stop(1) == 0 and "io_uring" not in nodes.log(1), "the node has a complaint")
 
 
-def nodes_fall_back(directory):
-    for action, setting, lines in (("error", "on", 1), ("kill", "on", 1), ("kill", "off", 0)):
+def nodes_fall_back(directory, deadly):
+    for action, setting, lines in (("error", "on", 1), (deadly, "on", 1), (deadly, "off", 0)):
         with node(directory, wrapper=(DENY, action), io_uring=setting) as nodes:
             load(nodes)
             check(not rings(nodes.processes[1].pid) and nodes.stop(1) == 0, "the node has failed")
@@ -102,8 +105,12 @@ def a_disk_error_ends_the_node(directory):
 
 def test(directory):
     os.environ.pop("LOCKSTEP_IO_URING", None)
-    clients_choose(directory)
-    nodes_fall_back(directory)
+    # Since 1.45, each loop of libuv has a ring, so no such program survives a filter that kills.
+    with node(directory, io_uring="off") as nodes:
+        of_libuv = len(rings(nodes.processes[1].pid))
+    deadly = "error" if of_libuv else "kill"
+    clients_choose(directory, of_libuv, deadly)
+    nodes_fall_back(directory, deadly)
     a_disk_error_ends_the_node(directory)
 
 
