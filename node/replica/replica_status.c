@@ -43,7 +43,8 @@ static void status_of_member(const struct replica *replica, const struct replica
             status->members[place].digest = peer->digest;
             status->members[place].feature_level_max = peer->feature_level_max;
             status->members[place].state_max = peer->state_max;
-            status->members[place].outdated = peer->outdated != 0 && peer->outdated == peer->speaker.incarnation;
+            bool is_replaced = server->raft_id != server->node_id && server->raft_id != peer->outdated;
+            status->members[place].outdated = peer->outdated != 0 && peer->outdated == peer->speaker.incarnation && !is_replaced;
         }
     }
 }

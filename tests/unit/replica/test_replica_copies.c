@@ -56,6 +56,27 @@ static void the_leader_notices_an_old_copy_at_once(void **state)
     cluster_free(story.cluster);
 }
 
+static void a_replaced_copy_is_no_longer_reported(void **state)
+{
+    (void)state;
+    struct cluster_story story = cluster_story(cluster_options(3, seed));
+    struct cluster *cluster = story.cluster;
+    struct simulated_disk *old = copy_of(cluster, story.lost);
+    cluster_command(cluster, 10);
+    cluster_run(cluster, 2 * REPLICA_FACTS_MS);
+    cluster_cut(cluster, story.lost, story.leader, true);
+    come_back_with(cluster, story.lost, old);
+    ends_as_old_copy(cluster, story.lost);
+    assert_true(cluster_status(cluster, story.other).members[story.lost].outdated);
+    cluster_cut(cluster, story.lost, story.leader, false);
+    cluster_cut(cluster, story.lost, story.other, true); /* it has not met the new directory yet */
+    cluster_replace(cluster, story.lost);
+    for (unsigned i = 0; i < 3; i++) {
+        assert_false(cluster_status(cluster, story.other).members[i].outdated);
+    }
+    cluster_free(cluster);
+}
+
 /* The copy is older than the formation id, and the cluster may have none yet. */
 static void an_old_copy_of_level_1_is_noticed(void **state)
 {
@@ -419,6 +440,7 @@ int main(void)
     seed = cluster_seed();
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(the_leader_notices_an_old_copy_at_once),
+        cmocka_unit_test(a_replaced_copy_is_no_longer_reported),
         cmocka_unit_test(an_old_copy_of_level_1_is_noticed),
         cmocka_unit_test(a_copy_from_before_it_joined_does_not_join_again),
         cmocka_unit_test(a_copy_that_joins_again_is_noticed),
