@@ -371,6 +371,10 @@ static enum replica_change_result replace(struct replica *replica, const struct 
     if (has_begun && !is_lost_again) {
         return progress(replica, server, peer, change);
     }
+    if (has_newcomer(replica, peer) && answers(replica, peer) &&
+        replica->now_ms <= peer->newcomer_since_ms + replica->config.election_timeout_ms) {
+        return REPLICA_CHANGE_UNDER_WAY; /* the last answer may be from before the loss */
+    }
     const char *obstacle = find_obstacle(replica, server, peer);
     if (obstacle != NULL) {
         return refuse(change, obstacle);

@@ -24,7 +24,7 @@ sys.dont_write_bytecode = True
 # pylint: disable=wrong-import-position
 from measure.cluster import Cluster, Node, free_ports
 from measure.generator import measure
-from measure.machine import Failed, end_all, pause
+from measure.machine import Failed, end_all
 
 Record = dict[str, Any]
 ROOT = os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "..")
@@ -51,15 +51,7 @@ def replace(cluster: Cluster, leads: bool) -> None:
     node = leader if leads else cluster.nodes[leader.number % len(cluster.nodes)]
     destroy(cluster, node)
     cluster.boot(node)
-    end = time.monotonic() + COMMAND_S
-    while True:
-        try:
-            command(cluster, "replace", str(node.number))
-            return
-        except Failed as failure:  # the leader may not have noticed the loss yet
-            if "REFUSED" not in str(failure) or time.monotonic() > end:
-                raise
-            pause(0.1)
+    command(cluster, "replace", str(node.number))
 
 
 def resize(cluster: Cluster, *sizes: int) -> None:

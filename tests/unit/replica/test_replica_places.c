@@ -58,6 +58,25 @@ static void a_mistyped_address_of_a_new_node_changes_nothing(void **state)
     cluster_free(cluster);
 }
 
+static void a_replacement_right_after_the_loss_is_not_refused(void **state)
+{
+    (void)state;
+    struct cluster_story story = cluster_story(cluster_options(3, seed));
+    struct cluster *cluster = story.cluster;
+    struct replica_peer *peer = replica_peer_find(cluster->nodes[story.leader].replica, story.lost + 1);
+    cluster_crash(cluster, story.lost);
+    cluster_lose(cluster, story.lost);
+    cluster->replacement.node_id = 0;
+    cluster_sure_start(cluster, story.lost);
+    for (unsigned ms = 0; ms < 10000 && (peer->newcomer_ms == 0 || !peer->connected); ms++) {
+        cluster_run(cluster, 1);
+    }
+    peer->heard_ms = peer->newcomer_since_ms = cluster->now_ms; /* a real node may start that fast */
+    cluster_change(cluster, REPLICA_REPLACE, story.lost);
+    assert_string_equal(cluster->replacement.why, "");
+    cluster_free(cluster);
+}
+
 /* replica_replace P10 */
 static void a_member_that_has_just_failed_does_not_count_for_a_removal(void **state)
 {
@@ -250,6 +269,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_mistyped_address_of_a_new_node_changes_nothing),
         cmocka_unit_test(a_member_that_has_just_failed_does_not_count_for_a_removal),
+        cmocka_unit_test(a_replacement_right_after_the_loss_is_not_refused),
         cmocka_unit_test(a_leader_hands_over_before_it_is_moved),
         cmocka_unit_test(a_node_that_missed_a_move_follows_the_moved_leader),
         cmocka_unit_test(a_new_node_reads_a_former_address_of_its_leader),
