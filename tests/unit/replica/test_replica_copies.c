@@ -63,7 +63,7 @@ static void a_replaced_copy_is_no_longer_reported(void **state)
     struct cluster *cluster = story.cluster;
     struct simulated_disk *old = copy_of(cluster, story.lost);
     cluster_command(cluster, 10);
-    cluster_run(cluster, 2 * REPLICA_FACTS_MS);
+    cluster_run(cluster, UINT64_C(2) * REPLICA_FACTS_MS);
     cluster_cut(cluster, story.lost, story.leader, true);
     come_back_with(cluster, story.lost, old);
     ends_as_old_copy(cluster, story.lost);
