@@ -1,7 +1,8 @@
 /* The coordinator: forks the workers, keeps the time, adds up what they counted. See load.h.
  *
  * What it says to the runner, a line each: READY when all sessions are open, START and STOP around the measured time (the
- * runner samples the nodes at these), then the JSON object. It ends when its standard input does.
+ * runner samples the nodes at these), then the JSON object. It ends when its standard input does. SIGUSR1 after START ends
+ * the measured time early.
  *
  * The workers wait for the end of two pipes, go and end. If the coordinator dies, so do they. */
 #include <errno.h>
@@ -37,6 +38,18 @@ static void wait_until(int64_t ns)
     struct timespec until = {.tv_sec = ns / 1000000000, .tv_nsec = ns % 1000000000};
     while (clock_nanosleep(CLOCK_MONOTONIC, TIMER_ABSTIME, &until, NULL) == EINTR) {
     }
+}
+
+/* @return `ns`, or the time at which a signal came. */
+static int64_t wait_for_signal_until(const sigset_t *signals, int64_t ns)
+{
+    for (int64_t left_ns; (left_ns = ns - load_now_ns()) > 0;) {
+        struct timespec left = {.tv_sec = left_ns / 1000000000, .tv_nsec = left_ns % 1000000000};
+        if (sigtimedwait(signals, NULL, &left) > 0) {
+            return load_now_ns();
+        }
+    }
+    return ns;
 }
 
 /* This word from each worker; false if one gave up instead ('A'), or all are gone. */
@@ -113,6 +126,10 @@ static double measure(struct coordinator *coordinator)
     if (!until_done) {
         close_fd(&coordinator->go[1]);
     }
+    sigset_t stop;
+    (void)sigemptyset(&stop);
+    (void)sigaddset(&stop, SIGUSR1);
+    (void)sigprocmask(SIG_BLOCK, &stop, NULL);
     wait_until(start_ns);
     say("START");
     if (until_done) {
@@ -125,7 +142,8 @@ static double measure(struct coordinator *coordinator)
         stop_ns = load_now_ns();
         say("STOP");
     } else {
-        wait_until(stop_ns);
+        stop_ns = wait_for_signal_until(&stop, stop_ns);
+        atomic_store(&shared->stop_ns, stop_ns);
         say("STOP");
         if (!hear_all(coordinator, 'D')) {
             return -1;

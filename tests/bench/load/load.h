@@ -54,7 +54,7 @@ struct load_result {
 };
 
 struct load_shared {
-    atomic_int_least64_t start_ns, stop_ns; /* CLOCK_MONOTONIC; written before the workers are told to go */
+    atomic_int_least64_t start_ns, stop_ns; /* CLOCK_MONOTONIC; written before the workers go, and at an early stop */
     struct load_result results[];
 };
 

@@ -9,7 +9,7 @@
 
 #include "tests/bench/load/load.h"
 
-enum { COMPLAINTS_MAX = 10 };
+enum { COMPLAINTS_MAX = 10, STOP_POLL_MS = 200 };
 
 static const int64_t NS_PER_MS = 1000000;
 
@@ -31,7 +31,7 @@ uint64_t load_random(struct load_worker *worker, uint64_t bound)
 
 bool load_counts(const struct load_worker *worker, int64_t ns)
 {
-    return ns >= worker->start_ns && ns < worker->stop_ns;
+    return ns >= worker->start_ns && ns < atomic_load(&worker->shared->stop_ns);
 }
 
 void load_failed(struct load_slot *slot, const char *what, int result)
@@ -106,8 +106,11 @@ void load_done(struct load_worker *worker)
 static void stop_cb(uv_timer_t *timer)
 {
     struct load_worker *worker = timer->data;
-    if (load_now_ns() < worker->stop_ns) { /* the timer counts whole milliseconds */
-        (void)uv_timer_start(timer, stop_cb, 1, 0);
+    worker->stop_ns = atomic_load(&worker->shared->stop_ns);
+    int64_t left_ns = worker->stop_ns - load_now_ns();
+    if (left_ns > 0) {
+        uint64_t left_ms = (uint64_t)(left_ns / NS_PER_MS) + 1;
+        (void)uv_timer_start(timer, stop_cb, left_ms < STOP_POLL_MS ? left_ms : STOP_POLL_MS, 0);
         return;
     }
     count_gaps(worker);
@@ -162,8 +165,7 @@ static void begin(struct load_worker *worker)
     }
     worker->running = true;
     if (worker->stop_ns != INT64_MAX) {
-        int64_t left_ms = (worker->stop_ns - load_now_ns()) / NS_PER_MS + 1;
-        (void)uv_timer_start(&worker->stop, stop_cb, left_ms > 0 ? (uint64_t)left_ms : 0, 0);
+        (void)uv_timer_start(&worker->stop, stop_cb, 0, 0);
     }
     for (unsigned i = 0; i < worker->slots_count && worker->options->workload->begin != NULL; i++) {
         load_next(&worker->slots[i]);

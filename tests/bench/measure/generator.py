@@ -37,7 +37,7 @@ def command_of(cluster, arguments, workload, clients, options):
     return command
 
 
-def follow(cluster, generator, workload, settle_s, after_start):
+def follow(cluster, generator, workload, settle_s, after_start, during):
     """Read what the generator says; its result and the two samples."""
     first = last = result = before = None
     if workload == "w5":
@@ -51,6 +51,9 @@ def follow(cluster, generator, workload, settle_s, after_start):
             first = sample(cluster, generator)
             if after_start:
                 threading.Thread(target=after_start, daemon=True).start()
+            if during:
+                during()
+                generator.send_signal(signal.SIGUSR1)
         elif line == "STOP":
             last = sample(cluster, generator)
         elif line.startswith("{"):
@@ -63,8 +66,9 @@ def follow(cluster, generator, workload, settle_s, after_start):
     return first, last, result
 
 
-def measure(cluster, arguments, workload, clients, after_start=None, **options):
-    """The record of one run, with the fields of the benchmark of the other services."""
+def measure(cluster, arguments, workload, clients, after_start=None, during=None, **options):
+    """The record of one run, with the fields of the benchmark of the other services. With the function `during`, the
+    measured time ends when that returns."""
     options = {name.replace("_", "-"): value for name, value in options.items()}
     leader = cluster.leader()
     if leader is None:
@@ -76,7 +80,7 @@ def measure(cluster, arguments, workload, clients, after_start=None, **options):
         watchdog = threading.Timer(LIMIT_S + float(options.get("seconds", arguments.seconds)), generator.kill)
         watchdog.start()
         try:
-            first, last, result = follow(cluster, generator, workload, min(SETTLE_S, arguments.seconds), after_start)
+            first, last, result = follow(cluster, generator, workload, min(SETTLE_S, arguments.seconds), after_start, during)
             generator.stdin.close()
             generator.wait(LIMIT_S)
         finally:
