@@ -52,21 +52,32 @@ static void view_waiter(const struct proto_waiter *waiter, struct lockstep_waite
     view_text(waiter->owner, ret->owner, sizeof(ret->owner));
 }
 
-/* A lock's status with what its pointers point at. */
+/* Behind the holders stand the waiters, then the value and a zero byte. */
 struct status_block {
     struct lockstep_lock_status status;
-    struct lockstep_holder holders[PROTO_STATUS_HOLDERS_MAX];
-    struct lockstep_waiter waiters[PROTO_STATUS_HOLDERS_MAX];
-    uint8_t value[PROTO_VALUE_BYTES_MAX];
+    struct lockstep_holder holders[];
 };
+_Static_assert(_Alignof(struct lockstep_waiter) <= _Alignof(struct lockstep_holder), "no padding between them");
+
+static size_t at_most(size_t count, size_t most)
+{
+    return count < most ? count : most;
+}
 
 struct lockstep_lock_status *view_lock_status(const char *key, const struct proto_reply *reply)
 {
     const struct proto_lock_reply *lock = &reply->body.lock;
-    struct status_block *block = calloc(1, sizeof(*block));
+    size_t holders_shown = at_most(lock->holders_shown, PROTO_STATUS_HOLDERS_MAX);
+    size_t waiters_shown = at_most(lock->waiters_shown, PROTO_STATUS_HOLDERS_MAX);
+    size_t value_bytes = at_most(lock->value.size, PROTO_VALUE_BYTES_MAX);
+    /* One more row: a program that looks at the first holder or waiter of a free lock finds zeros. */
+    struct status_block *block = calloc(1, sizeof(*block) + (holders_shown + 1) * sizeof(struct lockstep_holder) +
+                                               (waiters_shown + 1) * sizeof(struct lockstep_waiter) + value_bytes + 1);
     if (block == NULL) {
         return NULL;
     }
+    struct lockstep_waiter *waiters = (void *)(block->holders + holders_shown + 1);
+    uint8_t *value = (void *)(waiters + waiters_shown + 1);
     struct lockstep_lock_status *status = &block->status;
     memcpy(status->key, key, strnlen(key, sizeof(status->key) - 1));
     status->mode = mode_of(lock->mode);
@@ -77,19 +88,19 @@ struct lockstep_lock_status *view_lock_status(const char *key, const struct prot
     status->waiters_count = lock->waiters_count;
     status->delay_remaining_ms = lock->delay_remaining_ms;
     status->has_value = lock->has_value;
-    status->value_bytes = lock->value.size < sizeof(block->value) ? lock->value.size : sizeof(block->value);
+    status->value_bytes = value_bytes;
     if (status->value_bytes > 0) {
-        memcpy(block->value, lock->value.data, status->value_bytes);
+        memcpy(value, lock->value.data, status->value_bytes);
     }
-    status->value = block->value;
-    for (size_t i = 0; i < lock->holders_shown && i < PROTO_STATUS_HOLDERS_MAX; i++, status->holders_shown++) {
+    status->value = value;
+    for (size_t i = 0; i < holders_shown; i++, status->holders_shown++) {
         view_holder(&lock->holders[i], &block->holders[i]);
     }
     status->holders = block->holders;
-    for (size_t i = 0; i < lock->waiters_shown && i < PROTO_STATUS_HOLDERS_MAX; i++, status->waiters_shown++) {
-        view_waiter(&lock->waiters[i], &block->waiters[i]);
+    for (size_t i = 0; i < waiters_shown; i++, status->waiters_shown++) {
+        view_waiter(&lock->waiters[i], &waiters[i]);
     }
-    status->waiters = block->waiters;
+    status->waiters = waiters;
     status->applied_index = reply->applied_index;
     status->time_ms = reply->time.ms;
     return status;
