@@ -208,6 +208,7 @@ static void core_open(struct node *node)
     options.requests_max = (unsigned)config->requests_max;
     options.waits_max = (unsigned)config->waits_max;
     options.requests_per_second_max = (unsigned)config->request_rate;
+    options.flood_rate_max = (unsigned)config->flood_rate;
     options.heartbeat_ms = (unsigned)config->client_heartbeat;
     options.hello_timeout_ms = (unsigned)config->hello_timeout;
     options.digest_every_entries = (unsigned)config->digest_every;

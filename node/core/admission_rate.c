@@ -5,9 +5,12 @@
  *   T2  A session may be renewed ten times per TTL. The first renewal on a new connection always
  *       passes, and a rejected one follows one that passed less than a tenth of the TTL ago.
  *   T3  After a renewal, the connection may ask for each lock of the session without rate-max, and
- *       for a few that it has lost. Otherwise a holder might never learn of a forced release. */
+ *       for a few that it has lost. Otherwise a holder might never learn of a forced release.
+ *   T4  A connection pauses after each REJECTIONS_PER_PAUSE rejected renewals. A client that ignores
+ *       them would keep the loop busy. Its session lives on, because a later renewal passes. */
 #include "node/core/core_state.h"
 
+enum { REJECTIONS_PER_PAUSE = 16 };
 enum { RENEWALS_PER_TTL = 10, LOST_LOCKS_MAX = 16, MS_NS = 1000 * 1000, SECOND_NS = 1000 * MS_NS };
 
 static uint64_t later(uint64_t left, uint64_t right)
@@ -86,6 +89,9 @@ bool admission_rate(struct core *core, struct request *request)
         uint64_t wait_ms = renews ? renewal_wait_ms(core, request) : 0;
         if (renews && wait_ms == 0) {
             caller->free_reads = fsm_session_view(core->fsm, caller->session_id, NULL).grants_count + LOST_LOCKS_MAX;
+        }
+        if (wait_ms > 0 && ++request->connection->renewals_rejected % REJECTIONS_PER_PAUSE == 0) {
+            core_connection_pause(core, request->connection); /* T4 */
         }
         return wait_ms == 0 ||
                reject(core, request, "the session has reached its limit of 10 renewals per TTL: renew less often",

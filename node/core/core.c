@@ -312,6 +312,7 @@ void core_turn(struct core *core, struct local_time now)
     core->leader_known = false;
     note_quiet(core);
     core_connections_expire(core);
+    core_connections_resume(core);
     relay_run(core);
     scheduler_run(core);
     reads_run(core, core->now);   /* before proposing: the proof's messages go ahead of the entries' */
@@ -349,6 +350,8 @@ struct local_time core_deadline(const struct core *core)
     }
     const struct local_time deadlines[] = {
         core_connections_deadline(core),
+        core_connections_pause_end(core),
+        scheduler_deadline(core),
         reads_deadline(core),
         relay_deadline(core),
         proposer_deadline(core),

@@ -109,6 +109,7 @@ struct core_options {
     unsigned requests_max;           /* in the node, besides waiting acquires; default 262144 */
     unsigned waits_max;              /* acquires that wait for a lock; default 262144 */
     unsigned requests_per_second_max; /* per connection, token bucket; 0: no limit */
+    unsigned flood_rate_max;          /* per identity and second (scheduler S5); 0: no limit */
     unsigned heartbeat_ms;           /* told to clients in hello; default 1000 */
     unsigned hello_timeout_ms;       /* a connection that has not said hello by then is closed; default 5000 */
     unsigned digest_every_entries;   /* the state's digest is taken at multiples of this index; default 1024 */

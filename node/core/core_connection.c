@@ -13,6 +13,7 @@ void core_connections_init(struct core_connections *connections, uint64_t seed)
     *connections = (struct core_connections){0};
     fsm_pool_init(&connections->pool, sizeof(struct core_connection));
     fsm_pool_init(&connections->routes_pool, sizeof(struct session_route));
+    TAILQ_INIT(&connections->paused);
     core_table_init(&connections->table, seed);
     core_table_init(&connections->routes, seed);
 }
@@ -187,6 +188,9 @@ void core_connection_closed(struct core *core, uint64_t id)
     while (connection->routes != NULL) {
         route_drop(core, connection->routes);
     }
+    if (connection->paused_until_ms != 0) {
+        TAILQ_REMOVE(&core->connections.paused, connection, in_paused);
+    }
     relay_forget(core, connection);
     core->connections.placed_count -= !connection->spare && !connection->caller.monitors;
     stop_awaiting(core, connection);
@@ -226,15 +230,45 @@ bool core_connection_is_slow(const struct core *core, const struct core_connecti
                                                        : core->output.is_slow(core->output.ctx, connection->id);
 }
 
+static void read_on(struct core *core, struct core_connection *connection)
+{
+    if (connection->channel.end == RELAY_LEADER_END) {
+        relay_stall(core, connection, 0);
+    } else {
+        core->output.read_on(core->output.ctx, connection->id);
+    }
+}
+
 void core_connection_free_reserve(struct core *core, struct core_connection *connection)
 {
     connection->reserve_is_taken = false;
-    if (connection->held && connection->channel.end == RELAY_LEADER_END) {
-        relay_stall(core, connection, 0);
-    } else if (connection->held) {
-        core->output.read_on(core->output.ctx, connection->id);
+    if (connection->held) {
+        read_on(core, connection);
     }
     connection->held = false;
+}
+
+void core_connection_pause(struct core *core, struct core_connection *connection)
+{
+    LOCKSTEP_ASSERT(connection->paused_until_ms == 0);
+    connection->paused_until_ms = core->now.ms + CORE_PAUSE_MS;
+    TAILQ_INSERT_TAIL(&core->connections.paused, connection, in_paused);
+}
+
+struct local_time core_connections_pause_end(const struct core *core)
+{
+    const struct core_connection *first = TAILQ_FIRST(&core->connections.paused);
+    return first == NULL ? LOCAL_TIME_NEVER : (struct local_time){first->paused_until_ms};
+}
+
+void core_connections_resume(struct core *core)
+{
+    while (core->now.ms >= core_connections_pause_end(core).ms) {
+        struct core_connection *connection = TAILQ_FIRST(&core->connections.paused);
+        TAILQ_REMOVE(&core->connections.paused, connection, in_paused);
+        connection->paused_until_ms = 0;
+        read_on(core, connection);
+    }
 }
 
 /* ---- frames ---- */
@@ -261,6 +295,9 @@ bool core_connection_receive(struct core *core, struct core_connection *connecti
 {
     if (connection->dead) {
         return true; /* its last frames, read before the shell closed it */
+    }
+    if (connection->paused_until_ms != 0) {
+        return false;
     }
     if (!connection->greeted) {
         greeting_receive(core, connection, body);

@@ -14,7 +14,7 @@
 #include "node/base/local_time.h"
 #include "protocol/message.h"
 
-enum { CORE_CONNECTION_NAME_BYTES = 64, CORE_CONNECTIONS_MAX = 1 << 22 };
+enum { CORE_CONNECTION_NAME_BYTES = 64, CORE_CONNECTIONS_MAX = 1 << 22, CORE_PAUSE_MS = 10 };
 
 /* session -> the newest connection that used it, which hears of its events. */
 struct session_route {
@@ -54,6 +54,9 @@ struct core_connection {
     bool reserve_is_taken; /* admission_limit L3 */
     bool held;             /* the shell keeps its next frame until the reserve is free */
     bool backs_up;         /* cluster_backup.c: the replica may keep a file for it */
+    unsigned renewals_rejected; /* admission_rate T4 */
+    uint64_t paused_until_ms;   /* 0: it is not paused */
+    TAILQ_ENTRY(core_connection) in_paused;
     struct session_route *routes;
     uint64_t round;       /* proposer P1: of its last request, */
     uint64_t round_bytes; /* and how much it has there */
@@ -78,6 +81,7 @@ struct core_connections {
     struct core_connection *last;
     struct core_connection *ungreeted_first;
     struct core_connection *ungreeted_last;
+    TAILQ_HEAD(, core_connection) paused; /* in the order in which they resume */
     uint64_t arrivals;
     uint64_t spare_refused;
     uint64_t placed_count; /* those that count for connections_max */
@@ -102,6 +106,10 @@ bool core_connection_is_slow(const struct core *core, const struct core_connecti
 bool core_connection_is_newer(const struct core_connection *connection, const struct core_connection *other);
 /* The request that had the reserved room has its answer: the shell may read on. */
 void core_connection_free_reserve(struct core *core, struct core_connection *connection);
+/* Take no further frame from it for CORE_PAUSE_MS. */
+void core_connection_pause(struct core *core, struct core_connection *connection);
+void core_connections_resume(struct core *core);
+struct local_time core_connections_pause_end(const struct core *core);
 /* Close those that have not said hello in time. */
 void core_connections_expire(struct core *core);
 /* When the next of them is due. */

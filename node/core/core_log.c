@@ -16,6 +16,7 @@ static const struct {
     [CORE_CONNECTION_REFUSED] = {"connection_refused", LOGGER_WARNING},
     [CORE_MALFORMED] = {"request_malformed", LOGGER_WARNING},
     [CORE_OVERLOADED] = {"request_refused_overload", LOGGER_WARNING},
+    [CORE_FLOOD] = {"flood_slowed", LOGGER_WARNING},
     [CORE_DENIED] = {"request_denied", LOGGER_WARNING},
     [CORE_WOULD_REJECT] = {"would_reject", LOGGER_WARNING},
 };

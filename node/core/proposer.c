@@ -75,6 +75,9 @@ static uint64_t patience_ms(const struct core *core, const struct request *reque
     if (request_is_renewal(request)) {
         return renewal_patience_ms(core, request);
     }
+    if (scheduler_slows(core, request->tenant)) {
+        return PROPOSER_QUEUE_PATIENCE_MS;
+    }
     return request->message.kind == PROTO_LOCK_ACQUIRE ? acquire_patience_ms(core, request) : 0;
 }
 

@@ -7,6 +7,7 @@
  * what is under way is committed. Renewals by themselves wait for company: a hundredth of their TTL (the old or
  * the new one, whichever is shorter), but at least 20 ms and at most renew_delay_ms. So does, while an entry is under way, an
  * acquire that is to queue behind others: a hundredth of the time that it is ready to wait, and at most PROPOSER_QUEUE_PATIENCE_MS.
+ * The requests of a flood (scheduler S5) wait that long too. So they share the entries of others, instead of standing before them.
  *
  * Each entry costs a write and a sync on a majority, however small the turn that made it. So under load, a batch of fewer than
  * PROPOSER_GATHER_COMMANDS also waits until PROPOSER_GATHER_MS after the last entry. A fast cluster commits before that, and has one

@@ -23,6 +23,19 @@ void scheduler_init(struct scheduler *scheduler)
 {
     fsm_tree_init(&scheduler->tenants, compare);
     TAILQ_INIT(&scheduler->ready);
+    TAILQ_INIT(&scheduler->resting);
+}
+
+/* To the end of `list`, or out of all lists. */
+static void tenant_move(struct tenant *tenant, struct tenants *list)
+{
+    if (tenant->list != NULL) {
+        TAILQ_REMOVE(tenant->list, tenant, link);
+    }
+    tenant->list = list;
+    if (list != NULL) {
+        TAILQ_INSERT_TAIL(list, tenant, link);
+    }
 }
 
 static struct tenant *tenant_get(struct scheduler *scheduler, const char *name)
@@ -46,9 +59,7 @@ static void tenant_put(struct scheduler *scheduler, struct tenant *tenant)
         return;
     }
     LOCKSTEP_ASSERT(tenant->cost_under_way == 0 && tenant->waiting_count == 0);
-    if (tenant->ready) {
-        TAILQ_REMOVE(&scheduler->ready, tenant, link);
-    }
+    tenant_move(tenant, NULL);
     if (scheduler->last == tenant) {
         scheduler->last = NULL;
     }
@@ -63,13 +74,32 @@ static bool has_room(const struct core *core, const struct tenant *tenant)
     return tenant->cost_under_way < (shared ? SCHEDULER_WINDOW_SHARED : SCHEDULER_WINDOW_ALONE);
 }
 
+/* A node that stops serving answers the backlog at once, so that its clients find the next leader. */
+bool scheduler_slows(const struct core *core, const struct tenant *tenant)
+{
+    const struct scheduler *scheduler = &core->scheduler;
+    return tenant != NULL && tenant->flood.is_on && core->options.flood_rate_max > 0 &&
+           core->now.ms < scheduler->shared_until_ms && core->now.ms < scheduler->protects_until_ms &&
+           core->serving && !core->leaving;
+}
+
+static bool must_rest(const struct core *core, const struct tenant *tenant)
+{
+    return scheduler_slows(core, tenant) && flood_is_ahead(&tenant->flood, core->now);
+}
+
 static void wake(struct core *core, struct tenant *tenant)
 {
-    if (!tenant->ready && tenant->waiting_count > 0 && has_room(core, tenant)) {
-        tenant->ready = true;
-        TAILQ_INSERT_TAIL(&core->scheduler.ready, tenant, link);
-        core->dirty = true;
+    struct scheduler *scheduler = &core->scheduler;
+    if (tenant->list != NULL || tenant->waiting_count == 0 || !has_room(core, tenant)) {
+        return;
     }
+    bool rests = must_rest(core, tenant);
+    if (rests && TAILQ_EMPTY(&scheduler->resting)) {
+        scheduler->rested = (struct local_time){core->now.ms + FLOOD_REST_MS};
+    }
+    tenant_move(tenant, rests ? &scheduler->resting : &scheduler->ready);
+    core->dirty |= !rests;
 }
 
 /* ---- requests ---- */
@@ -205,24 +235,67 @@ bool scheduler_admit(struct core *core, struct request *request)
         scheduler->shared_until_ms = core->now.ms + SCHEDULER_ACTIVE_MS;
     }
     scheduler->last = tenant;
-    if (tenant->waiting_count > 0 || !has_room(core, tenant)) {
+    if (tenant->waiting_count == 0) {
+        flood_forgive(&tenant->flood, core->now);
+    }
+    if (!tenant->flood.is_on) {
+        scheduler->protects_until_ms = core->now.ms + SCHEDULER_ACTIVE_MS;
+    }
+    if (tenant->waiting_count > 0 || !has_room(core, tenant) || must_rest(core, tenant)) {
         wait_for_turn(core, backlog, request);
+        wake(core, tenant);
         return false;
     }
     charge(tenant, request);
     return true;
 }
 
+/* S5 */
+static void meter(struct core *core, struct tenant *tenant, uint64_t cost)
+{
+    flood_count(&tenant->flood, core->now, cost, tenant->waiting_count);
+    if (!scheduler_slows(core, tenant)) {
+        return;
+    }
+    if (tenant->flood.booked_ns == 0) {
+        core_complain(core, CORE_FLOOD,
+                      LOGGER_FIELDS(LOGGER_TEXT("identity", tenant->name),
+                                    LOGGER_NUMBER("flood_rate_max", core->options.flood_rate_max)));
+    }
+    flood_book(&tenant->flood, core->now, cost, core->options.flood_rate_max);
+}
+
+struct local_time scheduler_deadline(const struct core *core)
+{
+    return TAILQ_EMPTY(&core->scheduler.resting) ? LOCAL_TIME_NEVER : core->scheduler.rested;
+}
+
+static void end_rest(struct core *core)
+{
+    struct tenants rested = TAILQ_HEAD_INITIALIZER(rested);
+    struct tenant *tenant = NULL;
+    while ((tenant = TAILQ_FIRST(&core->scheduler.resting)) != NULL) {
+        tenant_move(tenant, &rested);
+    }
+    while ((tenant = TAILQ_FIRST(&rested)) != NULL) {
+        tenant_move(tenant, NULL);
+        wake(core, tenant);
+    }
+}
+
 void scheduler_run(struct core *core)
 {
     struct scheduler *scheduler = &core->scheduler;
+    if (core->now.ms >= scheduler_deadline(core).ms) {
+        end_rest(core);
+    }
     for (unsigned i = 0; i < SCHEDULER_WINDOW_ALONE && !TAILQ_EMPTY(&scheduler->ready); i++) {
         struct tenant *tenant = TAILQ_FIRST(&scheduler->ready);
-        TAILQ_REMOVE(&scheduler->ready, tenant, link);
-        tenant->ready = false;
+        tenant_move(tenant, NULL);
         if (tenant->waiting_count > 0 && has_room(core, tenant)) {
             struct request *request = backlog_take(TAILQ_FIRST(&tenant->backlogs));
             charge(tenant, request);
+            meter(core, tenant, request->cost);
             wake(core, tenant);
             admission_resume(core, request);
         }

@@ -6,12 +6,15 @@
  *   S2  What keeps or returns a lock never waits here. So `clock K3` counts it, and does not wait for
  *       a flood. It takes along the earlier requests of its connection that it must follow.
  *   S3  Apart from S2, the requests of a connection stay in order.
- *   S4  What waits for one identity takes at most half of the node's room for requests. */
+ *   S4  What waits for one identity takes at most half of the node's room for requests.
+ *   S5  A flood (flood.h) gets only flood-rate-max while an identity is active that does not flood. A window alone would
+ *       leave the processors and the disk busy. Alone, or beside other floods, it gets all there is. */
 #ifndef LOCKSTEP_NODE_CORE_SCHEDULER_H
 #define LOCKSTEP_NODE_CORE_SCHEDULER_H
 
 #include <sys/queue.h>
 
+#include "node/core/flood.h"
 #include "node/core/request.h"
 #include "raft_fsm/tree.h"
 
@@ -33,7 +36,8 @@ struct tenant {
     uint64_t cost_under_way;
     uint64_t waiting_count, waiting_large_count;
     TAILQ_HEAD(backlogs, backlog) backlogs;
-    bool ready; /* it is in the scheduler's list */
+    struct flood flood;
+    struct tenants *list; /* the scheduler's list that it is in, or NULL */
     TAILQ_ENTRY(tenant) link;
     char name[];
 };
@@ -41,6 +45,9 @@ struct tenant {
 struct scheduler {
     struct tree tenants;
     TAILQ_HEAD(tenants, tenant) ready; /* they may have a backlog and room for it */
+    struct tenants resting;            /* S5: floods that are ahead of their rate, */
+    struct local_time rested;          /* and when they are looked at again */
+    uint64_t protects_until_ms;        /* S5: an identity is active that does not flood */
     const struct tenant *last;         /* of the last request; only compared */
     uint64_t shared_until_ms;
 };
@@ -50,6 +57,9 @@ void scheduler_init(struct scheduler *scheduler);
 bool scheduler_admit(struct core *core, struct request *request);
 /* Once per turn. */
 void scheduler_run(struct core *core);
+struct local_time scheduler_deadline(const struct core *core);
+/* S5. `tenant` may be NULL. */
+bool scheduler_slows(const struct core *core, const struct tenant *tenant);
 /* The request is answered, or waits for somebody else. May be repeated. */
 void scheduler_release(struct core *core, struct request *request);
 void scheduler_close(struct core *core, struct backlog *backlog);

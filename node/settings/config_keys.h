@@ -76,6 +76,9 @@
       "Maximum number of acquires that wait for a lock. A further one gets OVERLOADED if it would have to wait.")   \
     X(request_rate, "request-rate-max", "clients", NUMBER, "0", 0, 10000000,                                        \
       "Maximum number of requests per second and connection. Further ones get OVERLOADED. 0 sets no limit.")        \
+    X(flood_rate, "flood-rate-max", "clients", NUMBER, "2000", 0, 10000000,                                         \
+      "Requests per second for an identity that keeps sending more than the leader can serve, while other "         \
+      "identities are active. Further ones wait. 0 sets no limit.")                                                 \
     X(client_heartbeat, "client-heartbeat", "clients", DURATION, "1s", 100, CONFIG_MINUTE,                          \
       "A client that waits for a reply sends a ping when it has received nothing for this long.")                   \
     X(hello_timeout, "hello-timeout", "clients", DURATION, "5s", 100, CONFIG_MINUTE,                                \

@@ -3,7 +3,7 @@
 lockstep_executable(bench_load
     SOURCES load/coordinate.c load/histogram.c load/main.c load/print.c load/worker.c load/workload_cycles.c
             load/workload_handoff.c load/workload_hold.c load/workload_mixed.c load/workload_reads.c load/workload_swarm.c
-            load/workload_renewals.c load/workload_values.c load/workloads.c
+            load/workload_values.c load/workloads.c
     LINK liblockstep PkgConfig::uv)
 lockstep_executable(bench_probe
     SOURCES probe/disk.c probe/loopback.c probe/main.c probe/replicate.c load/histogram.c)

@@ -36,10 +36,12 @@ class Connection:
 
     opened = []
 
-    def __init__(self, address, agent="limits", password=""):
+    def __init__(self, address, agent="limits", password="", tls=None):
         host, port = address.split(":")
         self.socket = socket.create_connection((host, int(port)), SILENCE_S)
         self.socket.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+        if tls:
+            self.socket = tls.wrap_socket(self.socket)
         self.input = self.socket.makefile("rb")
         self.opened.append(self)
         self.ids = itertools.count(1)
@@ -104,9 +106,9 @@ class Connection:
 
 
 class Session(Connection):
-    def __init__(self, address):
-        super().__init__(address)
-        opening = self.open()
+    def __init__(self, address, tls=None, ttl_ms=DAY_MS):
+        super().__init__(address, tls=tls)
+        opening = self.open(ttl_ms=ttl_ms)
         self.secret = opening[2]
         self.session_id = self.done(opening)[0]
         self.floor = 0

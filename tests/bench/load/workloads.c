@@ -23,7 +23,6 @@ static const struct load_workload WORKLOADS[] = {
      load_swarm_begin, false, true, false},
     {"values", "write values of 4 KiB, --window at a time", NULL, load_values_begin, true, false, false},
     {"others", "as w1, on other keys", load_others_prepare, load_cycles_begin, false, false, false},
-    {"renew", "renew the session again and again", NULL, load_renewals_begin, false, false, false},
 };
 
 const struct load_workload *load_workload_find(const char *name)

@@ -14,6 +14,5 @@ void load_mixed_begin(struct load_slot *slot);
 void load_swarm_begin(struct load_slot *slot);
 void load_values_begin(struct load_slot *slot);
 void load_others_prepare(struct load_slot *slot);
-void load_renewals_begin(struct load_slot *slot);
 
 #endif

@@ -25,6 +25,7 @@ const struct sample samples[CONFIG_KEYS_COUNT] = {
     {"requests-max", "10", "1e3"},
     {"waits-max", "2000", "0"},
     {"request-rate-max", "100", "100/s"},
+    {"flood-rate-max", "20000", "fast"},
     {"client-heartbeat", "2s", "2 s"},
     {"hello-timeout", "3s", "3h"},
     {"idle-timeout", "2m", "500ms"},
