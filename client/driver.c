@@ -114,6 +114,11 @@ static void want_greeting(void *ctx, const char *address, unsigned round)
     greetings_add(ctx, address, round);
 }
 
+static bool want_race(void *ctx, const char *const *addresses, unsigned count)
+{
+    return link_race(ctx, addresses, count);
+}
+
 static bool has_new_password(void *ctx)
 {
     struct driver *driver = ctx;
@@ -502,7 +507,7 @@ int driver_create(uv_loop_t *loop, struct client_options *options, struct driver
     options->text = options->identity = NULL;
     struct lsc_output output = {driver,      want_connect,  want_send,    want_close,
                                 fill_random, want_greeting, on_hold_lost, on_session_lost,
-                                on_limited,  has_new_password};
+                                on_limited,  has_new_password, want_race};
     driver->core = lsc_core_create(&driver->options.config, &output, driver_now(driver));
     int result = driver->core == NULL ? result_set(LOCKSTEP_NO_MEMORY, "no memory for a client") : LOCKSTEP_OK;
     if (result == LOCKSTEP_OK && driver->options.identity[0] != '\0') {

@@ -78,6 +78,7 @@ struct driver {
     char address[PROTO_ADDRESS_BYTES_MAX + 1];
     struct proto_buffer out;
     struct link *link;
+    LIST_HEAD(, link) rivals; /* of `link` (client/core/route_race.c) */
     unsigned links;       /* not freed yet */
     unsigned fruitless;   /* how little came of the last attempts (link.c) */
 
@@ -165,5 +166,7 @@ void greetings_close(struct driver *driver);
 
 /* Carry out what is noted; on the loop's thread, mutex held. */
 void link_carry_out(struct driver *driver);
+/* For the core (client_core.h, race()); as above. */
+bool link_race(struct driver *driver, const char *const *addresses, unsigned count);
 
 #endif

@@ -197,13 +197,8 @@ static void turn(struct lsc_core *core, struct boot_time now)
 
 /* ---- the connection ---- */
 
-void lsc_core_connected(struct lsc_core *core, struct boot_time now)
+void lsc_core_hello(struct lsc_core *core, struct proto_buffer *out)
 {
-    if (core->closed || core->route.state != ROUTE_CONNECTING) {
-        return;
-    }
-    core->route.state = ROUTE_GREETING;
-    lsc_route_heard(core, now);
     struct proto_hello_request hello = {
         .version_min = PROTO_VERSION_MIN,
         .version_max = PROTO_VERSION_MAX,
@@ -213,12 +208,31 @@ void lsc_core_connected(struct lsc_core *core, struct boot_time now)
         .password = proto_text(core->config.password == NULL ? "" : core->config.password),
         .connection_number = core->config.pinned ? 0 : ++core->route.connection_number,
     };
-    size_t begin = proto_frame_begin(&core->out);
-    proto_encode_hello_request(&core->out, &hello);
-    if (!proto_frame_end(&core->out, begin, false)) {
-        core->out.failed = true;
+    size_t begin = proto_frame_begin(out);
+    proto_encode_hello_request(out, &hello);
+    if (!proto_frame_end(out, begin, false)) {
+        out->failed = true;
     }
+}
+
+void lsc_core_connected(struct lsc_core *core, struct boot_time now)
+{
+    if (core->closed || core->route.state != ROUTE_CONNECTING) {
+        return;
+    }
+    core->route.state = ROUTE_GREETING;
+    lsc_route_heard(core, now);
+    lsc_core_hello(core, &core->out);
     turn(core, now);
+}
+
+bool lsc_core_rival_wins(struct lsc_core *core, struct boot_time now, const char *address, const void *data, size_t size)
+{
+    bool wins = lsc_race_is_won(core, data, size);
+    if (wins) {
+        lsc_route_replace(core, now, address);
+    }
+    return wins;
 }
 
 static bool is_connected(const struct lsc_core *core)
@@ -323,6 +337,7 @@ void lsc_core_tick(struct lsc_core *core, struct boot_time now)
 {
     if (!core->closed) {
         lsc_route_judge_silence(core, now);
+        lsc_race_tick(core, now);
     }
     turn(core, now);
 }
@@ -335,6 +350,7 @@ struct boot_time lsc_core_deadline(struct lsc_core *core)
     struct boot_time due = boot_earlier(core->calls_due, core->close_due);
     due = boot_earlier(due, core->formation.due);
     due = boot_earlier(due, lsc_route_deadline(core));
+    due = boot_earlier(due, lsc_race_deadline(core));
     due = boot_earlier(due, lsc_session_deadline(core));
     return boot_earlier(due, lsc_grants_deadline(core));
 }

@@ -23,6 +23,7 @@
 
 #include "client/include/lockstep.h"
 #include "client/core/boot_time.h"
+#include "protocol/buffer.h"
 #include "protocol/message.h"
 
 struct lsc_core;
@@ -51,7 +52,12 @@ struct lsc_output {
     void (*limited)(void *ctx, const char *detail);
     /* Whether a new connection would show another password than this one. May be NULL. */
     bool (*has_new_password)(void *ctx);
+    /* Connect to these endpoints too, as rivals of the one connection. The texts live as long as the core. Runs only
+     * within lsc_core_tick(). May be NULL. @return false if it does not. */
+    bool (*race)(void *ctx, const char *const *addresses, unsigned count);
 };
+
+enum { LSC_RIVALS_MAX = 4 };
 
 #define LSC_LEAD_AUTO UINT64_MAX
 
@@ -91,6 +97,13 @@ void lsc_core_rejected(struct lsc_core *core, struct boot_time now, int result, 
 void lsc_core_connect_delayed(struct lsc_core *core, struct boot_time now);
 /* The cluster that a node must belong to; 0: any. */
 uint64_t lsc_core_cluster_id(const struct lsc_core *core);
+
+/* Append a hello, for a rival (route_race.c). */
+void lsc_core_hello(struct lsc_core *core, struct proto_buffer *out);
+/* The first bytes of a rival. If it wins, it takes the place of the one connection; then lsc_core_received() with these bytes. */
+bool lsc_core_rival_wins(struct lsc_core *core, struct boot_time now, const char *address, const void *data, size_t size);
+/* Whether a rival can still win. */
+bool lsc_core_races(const struct lsc_core *core);
 
 /* What a node answered that was to be greeted; ids of 0 if it did not, or does not know. */
 struct lsc_greeting {

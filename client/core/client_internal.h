@@ -7,6 +7,7 @@
  *   reply_received.c      what a reply or an event changes
  *   call_send.c           which requests go out now
  *   route.c               which node to talk to
+ *   route_race.c          whether the leader answers as soon as the first endpoint
  *   route_relay.c         whether to go through a follower
  *   route_addresses.c     which addresses are known
  *   client_formation.c    which formation of the cluster that node has to belong to
@@ -42,6 +43,7 @@ enum {
     ROUTE_HEARTBEAT_MS_MAX = 60000, /* whatever a node says */
     ROUTE_HEARTBEATS_PER_TTL = 12,  /* two silent ones, a sixth of the TTL, give a dead connection up */
     ROUTE_KEEPALIVE_MS = 20000, /* a third of the default time after which a node closes an idle connection */
+    RACE_DELAY_MS = 5,          /* a node in the same network has answered by then */
 
     CALL_SENT_MAX = 1000,       /* unanswered at a time on one connection */
     CALL_WINDOW_MAX = 900,      /* places in the session's window: room for ordinary requests, */
@@ -148,8 +150,15 @@ struct route_relay {
     const char *direct; /* the leader has answered there: one of `addresses`; or NULL */
 };
 
+struct route_race {
+    enum { RACE_OVER, RACE_PLANNED, RACE_RUNS } state;
+    struct boot_time begun;
+    struct boot_time due; /* of the rivals' start, or of the end */
+};
+
 struct route {
     enum route_state state;
+    struct route_race race;
     struct route_relay relay;
     uint64_t connection_number; /* of the last hello */
     uint64_t features;          /* of the last node that accepted one */
@@ -445,6 +454,16 @@ void lsc_route_forget_failures(struct route *route);
 /* Its bit in route.doubted; 0 if the address is NULL or not known. */
 uint32_t lsc_route_bit(const struct route *route, const char *address);
 
+/* route_race.c */
+/* The first attempt of all begins. */
+void lsc_race_begin(struct lsc_core *core, struct boot_time now);
+/* The one connection has its hello. */
+void lsc_race_answered(struct lsc_core *core, struct boot_time now);
+/* By a rival whose first bytes these are. */
+bool lsc_race_is_won(struct lsc_core *core, const void *data, size_t size);
+void lsc_race_tick(struct lsc_core *core, struct boot_time now);
+struct boot_time lsc_race_deadline(const struct lsc_core *core);
+
 /* route_relay.c */
 bool lsc_route_trusts(const struct route *route, struct boot_time now, const char *address);
 /* The leader is wanted, and the connected node does not lead: perhaps use it as a relay. */
@@ -457,6 +476,8 @@ struct boot_time lsc_relay_deadline(const struct lsc_core *core);
 const char *lsc_relay_detour(struct route *route, struct boot_time now);
 
 /* route.c */
+/* The connection is another one from now on, whose hello is sent. `address` is one of route.addresses. */
+void lsc_route_replace(struct lsc_core *core, struct boot_time now, const char *address);
 void lsc_route_settle(struct lsc_core *core, struct boot_time now);
 /* Whatever has come by now was heard: ask a silent node whether it lives, or give it up. */
 void lsc_route_judge_silence(struct lsc_core *core, struct boot_time now);

@@ -33,6 +33,7 @@ static void leave(struct lsc_core *core, struct boot_time now)
     struct route *route = &core->route;
     route->leads = false;
     route->relay = (struct route_relay){0};
+    route->race.state = RACE_OVER; /* route_race X3 */
     route->pinged = false;
     route->node_id = 0;
     route->leader_id = 0;
@@ -262,10 +263,19 @@ static void start(struct lsc_core *core, struct boot_time now)
         route->connection_number = bits & ~(uint64_t)UINT32_MAX;
         route->next = (unsigned)(bits % route->configured_count);
         route->target = route->addresses[route->next];
+        lsc_race_begin(core, now);
     }
     route->state = ROUTE_CONNECTING;
     route->due = connect_due(core, now);
     core->output.connect(core->output.ctx, route->target);
+}
+
+void lsc_route_replace(struct lsc_core *core, struct boot_time now, const char *address)
+{
+    leave(core, now);
+    core->route.target = address;
+    core->route.state = ROUTE_GREETING;
+    core->route.due = connect_due(core, now);
 }
 
 /* Take the hint of the node that is connected, to be followed when the leader is wanted. */
@@ -297,6 +307,7 @@ static void ready(struct lsc_core *core, struct boot_time now, const struct prot
     route->heartbeat_ms = hello->heartbeat_ms;
     route->due = boot_after(now, ROUTE_PATIENCE_MS + lsc_random(core) % ROUTE_PATIENCE_MS);
     take_hint(core, now, hello->leader_id, hello->leader_address);
+    lsc_race_answered(core, now);
 }
 
 void lsc_route_told(struct lsc_core *core, struct boot_time now, uint64_t leader_id, struct proto_bytes address)
@@ -432,7 +443,7 @@ static bool wants_leader(const struct lsc_core *core)
 
 static bool leader_is_elsewhere(const struct lsc_core *core)
 {
-    return !core->route.leads && wants_leader(core);
+    return !core->route.leads && wants_leader(core) && !lsc_core_races(core);
 }
 
 /* Queries that any node may answer are answered before the node is left for the leader; but those of several threads may

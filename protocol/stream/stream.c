@@ -464,6 +464,11 @@ bool stream_is_writable(const struct stream *stream)
            (stream->state == STREAM_OPENING && stream->security.credentials == NULL);
 }
 
+bool stream_is_connecting(const struct stream *stream)
+{
+    return stream->state == STREAM_NEW;
+}
+
 const char *stream_names(const struct stream *stream)
 {
     bool is_secured = stream->session != NULL && stream->handshake == NULL;

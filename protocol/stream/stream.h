@@ -118,6 +118,8 @@ void stream_close(struct stream *stream);
 
 /* From `opened` until the stream fails. Without credentials, as soon as it is accepted. */
 bool stream_is_writable(const struct stream *stream);
+/* Whether TCP's own handshake is not complete yet. */
+bool stream_is_connecting(const struct stream *stream);
 /* After `opened`: the names in the other side's verified certificate, as for
  * tls_credentials_names(). "" if it showed none; NULL without TLS. */
 const char *stream_names(const struct stream *stream);

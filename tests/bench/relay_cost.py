@@ -146,8 +146,11 @@ def round_trips(arguments):
             start, end = ([one / ROUND_TRIP_S for one in times] for times in zip(*runs))
             print(f"{name}: {spread(start)} round trips to the start, {spread(end)} to the end")
 
+        nodes.wait_for(lambda status: all(row.get("feature_level", 0) >= 2
+                                          for row in status["nodes"].values()), "no formation")
+        report("all nodes are endpoints", ",".join(nodes.gates.values()))
         for name, node in zip(("leader", "follower"), nodes.roles()):
-            report(f"first contact is a {name}", nodes.gates[node])
+            report(f"the only endpoint is a {name}", nodes.gates[node])
             with blocked(*nodes.gates.values()):
                 report(f"load balancer picks a {name}", nodes.gate(node.address))
 

@@ -48,6 +48,12 @@ class Routes(GatedTest):
         self.finish(holder)
         self.lockstep("lock", "k", "--try", "--", "true")
 
+    def test_silent_endpoints_do_not_keep_a_new_client_from_the_leader(self):
+        leader, _ = self.start()
+        self.leave_open(leader)
+        for _ in range(8):  # each begins with a random endpoint, and would wait 2 s for it
+            self.lockstep("lock", "k", "--try", "--request-timeout=1900ms", "--", "true")
+
     def test_a_load_balancer_is_enough(self):
         self.start()
         self.leave_open()

@@ -119,7 +119,7 @@ static void start(struct client *client)
     const char *endpoints[SIM_NODES_MAX];
     char owner[24];
     const struct lsc_output output = {client,     out_connect,   out_send,        out_close,
-                                      out_random, out_greet,     out_hold_lost,   out_session_lost, NULL, NULL};
+                                      out_random, out_greet,     out_hold_lost,   out_session_lost, NULL, NULL, NULL};
     for (unsigned i = 0; i < sim->nodes_count; i++) {
         (void)snprintf(names[i], sizeof(names[i]), "node%u:7000", i + 1);
         endpoints[i] = names[i];

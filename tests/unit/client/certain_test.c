@@ -257,7 +257,7 @@ static void begin(uint64_t seed, uint32_t drift_ppm)
     for (unsigned i = 0; i < CLIENTS; i++) {
         struct client *client = &w.clients[i];
         struct lsc_output output = {client,     out_connect,   out_send,        out_close,
-                                    out_random, out_greet,     out_hold_lost,   out_session_lost, NULL, NULL};
+                                    out_random, out_greet,     out_hold_lost,   out_session_lost, NULL, NULL, NULL};
         struct lsc_config config = {.endpoints = endpoints, .endpoints_count = 3, .owner = "t",
                                     .session_ttl_ms = 1000 + any(3000), .request_timeout_ms = 2000 + any(3000),
                                     .connect_timeout_ms = 500, .drift_ppm = drift_ppm, .lost_lead_ms = LSC_LEAD_AUTO,

@@ -1,4 +1,4 @@
-/* The library with nodes that relay and take pairs (route_relay V1 to V3; client_session S7, S8). */
+/* The library with nodes that relay and take pairs (route_relay V1 to V3; route_race X1 to X3; client_session S7, S8). */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -10,9 +10,9 @@
 #define TEST(name) cmocka_unit_test_setup_teardown(name, world_set_up, world_tear_down)
 
 /* Node 9 leads, at an address that is no endpoint. */
-static void accept_as(uint64_t node_id)
+static struct proto_hello_reply hello_of(uint64_t node_id)
 {
-    struct proto_hello_reply hello = {
+    return (struct proto_hello_reply){
         .version = 2,
         .cluster_id = 99,
         .node_id = node_id,
@@ -23,6 +23,11 @@ static void accept_as(uint64_t node_id)
         .members = {world_text("n1:1"), world_text("n2:2"), world_text("n3:3")},
         .members_count = 3,
         .features = PROTO_FEATURE_PAIR | PROTO_FEATURE_RELAY | (node_id != 9 ? PROTO_FEATURE_RELAY_READY : 0U)};
+}
+
+static void accept_as(uint64_t node_id)
+{
+    struct proto_hello_reply hello = hello_of(node_id);
     world_await_connect(&world);
     world_accept_hello(&world, &hello);
 }
@@ -214,9 +219,66 @@ static void a_repeated_release_does_not_take_its_own_close_for_a_loss(void **sta
     assert_int_equal(other_done.result, LOCKSTEP_OK);
 }
 
+static void follower_answers_after(uint64_t ms)
+{
+    struct proto_lock_acquire body = world_acquire_body("k", 0);
+    world.races = true;
+    (void)lsc_acquire(world.core, world.now, &body, NULL, &done, world_done);
+    world_pass(&world, ms);
+    accept_as(1);
+}
+
+static void a_near_follower_has_no_rivals(void **state)
+{
+    (void)state;
+    follower_answers_after(4);
+    (void)world_expect(&world, PROTO_SESSION_OPEN);
+    world_cut(&world);
+    world_pass(&world, 1000);
+    assert_int_equal(world.rivals_count, 0);
+}
+
+static void only_our_leader_wins_against_a_far_follower(void **state)
+{
+    (void)state;
+    struct proto_hello_reply leader = hello_of(9);
+    struct proto_hello_reply losers[] = {hello_of(2), leader, leader, leader};
+    losers[1].cluster_id++;
+    losers[2].formation_id++;
+    losers[3].status = PROTO_STATUS_OVERLOADED;
+    follower_answers_after(180);
+    assert_int_equal(world.rivals_count, 2);
+    assert_string_not_equal(world.rivals[0], world.address);
+    assert_string_not_equal(world.rivals[1], world.address);
+    for (size_t i = 0; i < sizeof losers / sizeof *losers; i++) {
+        assert_false(world_accept_rival(&world, &losers[i]));
+    }
+    assert_false(lsc_core_rival_wins(world.core, world.now, world.rivals[0], "HTTP/1.1", 8));
+    world_expect_none(&world);
+    assert_true(world_accept_rival(&world, &leader));
+    assert_int_equal(world_expect(&world, PROTO_SESSION_OPEN)->connection, 2);
+    assert_int_equal(world_expect(&world, PROTO_LOCK_ACQUIRE)->request.session_id, 0);
+    assert_false(world_accept_rival(&world, &leader));
+}
+
+static void a_far_follower_relays_if_the_leader_is_late(void **state)
+{
+    (void)state;
+    struct proto_hello_reply leader = hello_of(9);
+    follower_answers_after(180);
+    world_pass(&world, 49);
+    world_expect_none(&world);
+    world_pass(&world, 1);
+    assert_int_equal(world_expect(&world, PROTO_SESSION_OPEN)->connection, 1);
+    assert_false(world_accept_rival(&world, &leader));
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        TEST(a_near_follower_has_no_rivals),
+        TEST(only_our_leader_wins_against_a_far_follower),
+        TEST(a_far_follower_relays_if_the_leader_is_late),
         TEST(a_client_moves_only_to_the_leader_itself),
         TEST(a_move_waits_for_what_cannot_be_repeated),
         TEST(a_new_leader_at_an_unproven_address_is_reached_through_the_relay),

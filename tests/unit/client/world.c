@@ -180,6 +180,15 @@ struct lsc_config world_config(void)
     };
 }
 
+static bool out_race(void *ctx, const char *const *addresses, unsigned count)
+{
+    struct world *world = ctx;
+    assert_int_equal(world->rivals_count, 0); /* route_race X3 */
+    memcpy(world->rivals, addresses, count * sizeof *addresses);
+    world->rivals_count = count;
+    return world->races;
+}
+
 void world_init(struct world *world, const struct lsc_config *config)
 {
     memset(world, 0, sizeof(*world));
@@ -197,6 +206,7 @@ void world_init(struct world *world, const struct lsc_config *config)
         .hold_lost = out_hold_lost,
         .session_lost = out_session_lost,
         .limited = out_limited,
+        .race = out_race,
         .has_new_password = out_has_new_password,
     };
     world->core = lsc_core_create(config == NULL ? &standard : config, &output, world->now);
@@ -240,6 +250,31 @@ void world_await_connect(struct world *world)
     }
 }
 
+static struct proto_buffer hello_frame(const struct proto_hello_reply *hello)
+{
+    struct proto_buffer frame;
+    proto_buffer_init(&frame, 4096);
+    size_t begin = proto_frame_begin(&frame);
+    proto_encode_hello_reply(&frame, hello);
+    assert_true(proto_frame_end(&frame, begin, false));
+    return frame;
+}
+
+bool world_accept_rival(struct world *world, const struct proto_hello_reply *hello)
+{
+    struct proto_buffer frame = hello_frame(hello);
+    bool wins = lsc_core_rival_wins(world->core, world->now, world->rivals[0], frame.data, frame.size);
+    if (wins) {
+        world->connection++;
+        world->connecting = false;
+        world->connected = world->greeted = true;
+        world->version = hello->version;
+        world_bytes(world, frame.data, frame.size);
+    }
+    proto_buffer_done(&frame);
+    return wins;
+}
+
 void world_accept_hello(struct world *world, const struct proto_hello_reply *hello)
 {
     assert_true(world->connecting);
@@ -248,11 +283,7 @@ void world_accept_hello(struct world *world, const struct proto_hello_reply *hel
     lsc_core_connected(world->core, world->now);
     assert_true(world->greeted);
     world->version = hello->version < PROTO_VERSION_MIN ? PROTO_VERSION_MIN : hello->version;
-    struct proto_buffer frame;
-    proto_buffer_init(&frame, 4096);
-    size_t begin = proto_frame_begin(&frame);
-    proto_encode_hello_reply(&frame, hello);
-    assert_true(proto_frame_end(&frame, begin, false));
+    struct proto_buffer frame = hello_frame(hello);
     world_bytes(world, frame.data, frame.size);
     proto_buffer_done(&frame);
 }

@@ -35,7 +35,10 @@ struct world {
     struct boot_time now;
     uint64_t random;
     bool has_new_password;
+    bool races; /* the driver opens rivals */
     /* what the core did */
+    const char *rivals[LSC_RIVALS_MAX];
+    unsigned rivals_count;
     unsigned connection; /* the number of the last attempt */
     bool connecting;
     bool connected;
@@ -84,6 +87,8 @@ void world_pass(struct world *world, uint64_t ms);
 /* The attempt that is under way succeeds, and the node greets. `leader_id` and its address are the hint. */
 void world_accept(struct world *world, uint64_t node_id, uint64_t leader_id, const char *leader_address);
 void world_accept_hello(struct world *world, const struct proto_hello_reply *hello);
+/* The first rival greets. @return whether it is the connection now. */
+bool world_accept_rival(struct world *world, const struct proto_hello_reply *hello);
 void world_refuse(struct world *world);
 void world_cut(struct world *world);
 /* Wait until the core connects; fails the test after a minute of virtual time. */
