@@ -327,25 +327,22 @@ static void on_soon(uv_idle_t *handle)
     driver_turn(driver);
 }
 
-static void on_handle_closed(uv_handle_t *handle)
-{
-    struct driver *driver = handle->data;
-    (void)pthread_mutex_lock(&driver->mutex);
-    driver->handles--;
-    if (handle == (uv_handle_t *)&driver->timer) {
-        (void)close(driver->timer_fd); /* only now: libuv polls it until then */
-    }
-    (void)pthread_mutex_unlock(&driver->mutex);
-    driver_turn(driver);
-}
-
-static void on_batch_closed(void *ctx)
+static void count_closed(void *ctx)
 {
     struct driver *driver = ctx;
     (void)pthread_mutex_lock(&driver->mutex);
     driver->handles--;
     (void)pthread_mutex_unlock(&driver->mutex);
     driver_turn(driver);
+}
+
+static void on_handle_closed(uv_handle_t *handle)
+{
+    struct driver *driver = handle->data;
+    if (handle == (uv_handle_t *)&driver->timer) {
+        (void)close(driver->timer_fd); /* only now: libuv polls it until then */
+    }
+    count_closed(driver);
 }
 
 static void close_handles(struct driver *driver)
@@ -400,7 +397,7 @@ void driver_turn(struct driver *driver)
         (void)uv_idle_stop(&driver->soon); /* this turn has done what its callbacks poked for */
     }
     if (driver->closing_handles && driver->links == 0 && driver->batch != NULL) {
-        driver->handles += shared_batch_leave(driver->batch, on_batch_closed, driver);
+        driver->handles += shared_batch_leave(driver->batch, count_closed, driver);
         driver->batch = NULL;
     }
     bool is_over = driver->handles == 0 && driver->links == 0 && driver->greetings == NULL;
