@@ -21,6 +21,7 @@ lockstep_installation_begin()
 lockstep_folders(
     protocol/text
     protocol
+    protocol/openssl
     protocol/access
     protocol/stream
     client/core

@@ -7,7 +7,7 @@ lockstep_library(lockstep_client
     PUBLIC_LINK lockstep_access lockstep_client_core lockstep_protocol lockstep_stream PkgConfig::uv pthread)
 set_source_files_properties(version.c PROPERTIES COMPILE_DEFINITIONS "LOCKSTEP_VERSION=\"${PROJECT_VERSION}\"")
 
-lockstep_public_library(PARTS lockstep_access lockstep_client lockstep_client_core lockstep_client_endpoints lockstep_protocol lockstep_stream lockstep_text HEADER include/lockstep.h NEEDS uv lz4 ssl crypto)
+lockstep_public_library(PARTS lockstep_access lockstep_client lockstep_client_core lockstep_client_endpoints lockstep_openssl lockstep_protocol lockstep_stream lockstep_text HEADER include/lockstep.h NEEDS uv lz4)
 # The guide that the header names, the page with its proofs, and the examples that the guide begins with.
 install(FILES "${PROJECT_SOURCE_DIR}/docs/client.md" "${PROJECT_SOURCE_DIR}/docs/protocol.md" DESTINATION "${CMAKE_INSTALL_DOCDIR}")
 install(FILES examples/blocking.c examples/service.c examples/worker.c examples/cron_job.sh

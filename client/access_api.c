@@ -131,7 +131,7 @@ int lockstep_access_password(struct lockstep_client *client, uint64_t version, c
     char password[PROTO_PASSWORD_BYTES_MAX + 1];
     struct password_hash hash;
     if (!password_generate(name, password) || !password_hash(proto_text(password), &hash)) {
-        return result_set(LOCKSTEP_SYSTEM, "cannot generate a password");
+        return result_set(LOCKSTEP_SYSTEM, "cannot generate a password: this needs random bytes and OpenSSL");
     }
     struct proto_request request = {
         .kind = PROTO_ACCESS_PASSWORD,

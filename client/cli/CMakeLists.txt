@@ -5,7 +5,7 @@ lockstep_executable(lockstep INSTALL
         admin_commands.c backup_file.c cluster.c command.c common.c guard.c handles.c interrupt.c lock_command.c
         lockstep_main.c manual.c output.c change_members.c show.c show_cluster.c values.c waiting.c wanted.c
         authority.c certificates_command.c
-    LINK liblockstep lockstep_access lockstep_client_endpoints lockstep_cli_processes PkgConfig::crypto PkgConfig::jansson PkgConfig::uv)
+    LINK liblockstep lockstep_access lockstep_client_endpoints lockstep_cli_processes lockstep_openssl PkgConfig::jansson PkgConfig::uv)
 lockstep_installs_printed(lockstep man "${CMAKE_INSTALL_MANDIR}/man1" lockstep.1)
 lockstep_installs_printed(lockstep bash "${CMAKE_INSTALL_DATADIR}/bash-completion/completions" lockstep)
 lockstep_installs_printed(lockstep zsh "${CMAKE_INSTALL_DATADIR}/zsh/site-functions" _lockstep)

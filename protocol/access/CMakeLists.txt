@@ -2,4 +2,4 @@
 lockstep_library(lockstep_access
     SOURCES password.c access_rules.c rules_parse.c
     PUBLIC_LINK lockstep_protocol lockstep_text
-    PRIVATE_LINK PkgConfig::crypto)
+    PRIVATE_LINK lockstep_openssl)

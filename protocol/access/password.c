@@ -2,11 +2,12 @@
 #include "protocol/access/password.h"
 
 #include <inttypes.h>
-#include <openssl/evp.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
+
+#include "protocol/openssl/tls_library.h"
 
 enum { ID_DIGITS = 8, SECRET_DIGITS = 32, TAIL_BYTES = 1 + ID_DIGITS + 1 + SECRET_DIGITS };
 _Static_assert(RULES_NAME_BYTES_MAX + TAIL_BYTES <= PROTO_PASSWORD_BYTES_MAX, "a password fits a hello");
@@ -39,5 +40,11 @@ bool password_hash(struct proto_bytes text, struct password_hash *ret_hash)
     (void)snprintf(ret_hash->identity, sizeof ret_hash->identity, RULES_PASSWORD_PREFIX "%.*s",
                    (int)name.size, (const char *)name.data);
     ret_hash->id = (uint32_t)strtoul(id, NULL, 16);
-    return EVP_Digest(text.data, text.size, ret_hash->digest, NULL, EVP_sha256(), NULL) == 1;
+    if (tls_load() != NULL) {
+        return false;
+    }
+    tls_enter();
+    bool hashed = openssl.SHA256(text.data, text.size, ret_hash->digest) != NULL;
+    tls_leave();
+    return hashed;
 }

@@ -19,16 +19,16 @@ static bool is_word(const uint8_t *data, size_t size)
 
 void tls_certificate_names(const X509 *certificate, char ret_names[TLS_NAMES_BYTES])
 {
-    GENERAL_NAMES *names = X509_get_ext_d2i(certificate, NID_subject_alt_name, NULL, NULL);
+    GENERAL_NAMES *names = openssl.X509_get_ext_d2i(certificate, NID_subject_alt_name, NULL, NULL);
     size_t used = 0;
-    for (int i = 0; i < sk_GENERAL_NAME_num(names); i++) {
-        const GENERAL_NAME *name = sk_GENERAL_NAME_value(names, i);
+    for (int i = 0; i < openssl.OPENSSL_sk_num(TLS_STACK(names)); i++) {
+        const GENERAL_NAME *name = openssl.OPENSSL_sk_value(TLS_STACK(names), i);
         bool is_dns = name->type == GEN_DNS;
         if (!is_dns && name->type != GEN_URI) {
             continue;
         }
-        const uint8_t *data = ASN1_STRING_get0_data(name->d.ia5);
-        size_t size = (size_t)ASN1_STRING_length(name->d.ia5);
+        const uint8_t *data = openssl.ASN1_STRING_get0_data(name->d.ia5);
+        size_t size = (size_t)openssl.ASN1_STRING_length(name->d.ia5);
         if (!is_word(data, size) || used + 1 + KIND_BYTES + size >= TLS_NAMES_BYTES) {
             continue;
         }
@@ -40,13 +40,15 @@ void tls_certificate_names(const X509 *certificate, char ret_names[TLS_NAMES_BYT
         }
     }
     ret_names[used] = '\0';
-    GENERAL_NAMES_free(names);
+    openssl.GENERAL_NAMES_free(names);
 }
 
 int64_t tls_certificate_expiry(const X509 *certificate)
 {
     struct tm end;
-    return ASN1_TIME_to_tm(X509_get0_notAfter(certificate), &end) == 1 ? timegm(&end) : 0;
+    return openssl.ASN1_TIME_to_tm(openssl.X509_get0_notAfter(certificate), &end) == 1
+               ? timegm(&end)
+               : 0;
 }
 
 void tls_certificate_text(const X509 *certificate, char ret_text[TLS_TEXT_BYTES])
@@ -60,14 +62,17 @@ void tls_certificate_text(const X509 *certificate, char ret_text[TLS_TEXT_BYTES]
     name[strcspn(name, " ")] = '\0';
     if (name[0] == '\0') {
         /* It escapes all bytes that are not printable. */
-        (void)X509_NAME_oneline(X509_get_subject_name(certificate), name, SHOWN_NAME_BYTES);
+        (void)openssl.X509_NAME_oneline(openssl.X509_get_subject_name(certificate), name,
+                                        SHOWN_NAME_BYTES);
     }
-    (void)X509_NAME_oneline(X509_get_issuer_name(certificate), issuer, sizeof issuer);
-    const ASN1_INTEGER *number = X509_get0_serialNumber(certificate);
-    for (size_t i = 0; i < (size_t)ASN1_STRING_length(number) && i < SERIAL_BYTES_MAX; i++) {
-        (void)snprintf(serial + 2 * i, 3, "%02X", ASN1_STRING_get0_data(number)[i]);
+    (void)openssl.X509_NAME_oneline(openssl.X509_get_issuer_name(certificate), issuer,
+                                    sizeof issuer);
+    const ASN1_INTEGER *number = openssl.X509_get0_serialNumber(certificate);
+    for (size_t i = 0; i < (size_t)openssl.ASN1_STRING_length(number) && i < SERIAL_BYTES_MAX;
+         i++) {
+        (void)snprintf(serial + 2 * i, 3, "%02X", openssl.ASN1_STRING_get0_data(number)[i]);
     }
-    if (ASN1_TIME_to_tm(X509_get0_notAfter(certificate), &end) == 1) {
+    if (openssl.ASN1_TIME_to_tm(openssl.X509_get0_notAfter(certificate), &end) == 1) {
         (void)strftime(until, sizeof until, "%Y-%m-%dT%H:%M:%SZ", &end);
     }
     (void)snprintf(ret_text, TLS_TEXT_BYTES, "%.*s (serial %s, valid until %s, issuer %s)",
@@ -77,8 +82,8 @@ void tls_certificate_text(const X509 *certificate, char ret_text[TLS_TEXT_BYTES]
 void tls_certificate_fault(const X509_STORE_CTX *check, char *ret_text, size_t size)
 {
     char text[TLS_TEXT_BYTES];
-    int error = X509_STORE_CTX_get_error(check);
-    bool of_ca = X509_STORE_CTX_get_error_depth(check) > 0;
+    int error = openssl.X509_STORE_CTX_get_error(check);
+    bool of_ca = openssl.X509_STORE_CTX_get_error_depth(check) > 0;
     const char *fault = "is invalid: ";
     const char *detail = "";
     switch (error) {
@@ -100,8 +105,8 @@ void tls_certificate_fault(const X509_STORE_CTX *check, char *ret_text, size_t s
         fault = "has the wrong key usage (clients need clientAuth, nodes also serverAuth)";
         break;
     default:
-        detail = X509_verify_cert_error_string(error);
+        detail = openssl.X509_verify_cert_error_string(error);
     }
-    tls_certificate_text(X509_STORE_CTX_get0_cert(check), text);
+    tls_certificate_text(openssl.X509_STORE_CTX_get0_cert(check), text);
     (void)snprintf(ret_text, size, "%s%s: %s", fault, detail, text);
 }

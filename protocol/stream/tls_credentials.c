@@ -80,43 +80,46 @@ static int no_passphrase(char *buffer, int size, int writing, void *ret_asked)
 
 static bool add_certificates(SSL_CTX *context, const struct pem_file *file, bool trusted)
 {
-    BIO *bio = BIO_new_mem_buf(file->data, (int)file->size);
+    BIO *bio = openssl.BIO_new_mem_buf(file->data, (int)file->size);
     X509 *certificate = NULL;
     unsigned count = 0;
     bool asked = false;
     bool ok = bio != NULL;
-    while (ok && (certificate = PEM_read_bio_X509_AUX(bio, NULL, no_passphrase, &asked)) != NULL) {
+    while (ok && (certificate = openssl.PEM_read_bio_X509_AUX(bio, NULL, no_passphrase, &asked)) !=
+                     NULL) {
         if (trusted) {
-            ok = X509_STORE_add_cert(SSL_CTX_get_cert_store(context), certificate) == 1;
+            ok = openssl.X509_STORE_add_cert(openssl.SSL_CTX_get_cert_store(context),
+                                             certificate) == 1;
         } else if (count == 0) {
-            ok = SSL_CTX_use_certificate(context, certificate) == 1;
+            ok = openssl.SSL_CTX_use_certificate(context, certificate) == 1;
         } else {
-            ok = SSL_CTX_add1_chain_cert(context, certificate) == 1;
+            ok = openssl.SSL_CTX_add1_chain_cert(context, certificate) == 1;
         }
-        X509_free(certificate);
+        openssl.X509_free(certificate);
         count++;
     }
-    BIO_free(bio);
-    if (!ok || ERR_GET_REASON(ERR_peek_last_error()) != PEM_R_NO_START_LINE) {
+    openssl.BIO_free(bio);
+    if (!ok || ERR_GET_REASON(openssl.ERR_peek_last_error()) != PEM_R_NO_START_LINE) {
         return reject(file, "has a damaged or unusable certificate: ", tls_reason());
     }
-    ERR_clear_error();
+    openssl.ERR_clear_error();
     return count > 0 || reject(file, "has no certificate in PEM format", "");
 }
 
 static bool add_key(SSL_CTX *context, const struct pem_file *file, const char *certificate_path)
 {
     bool asked = false;
-    BIO *bio = BIO_new_mem_buf(file->data, (int)file->size);
-    EVP_PKEY *key = bio == NULL ? NULL : PEM_read_bio_PrivateKey(bio, NULL, no_passphrase, &asked);
-    BIO_free(bio);
+    BIO *bio = openssl.BIO_new_mem_buf(file->data, (int)file->size);
+    EVP_PKEY *key =
+        bio == NULL ? NULL : openssl.PEM_read_bio_PrivateKey(bio, NULL, no_passphrase, &asked);
+    openssl.BIO_free(bio);
     if (key == NULL) {
         return reject(file, asked ? "is encrypted; store the key without a passphrase"
                                   : "has no private key in PEM format", "");
     }
-    bool ok = X509_check_private_key(SSL_CTX_get0_certificate(context), key) == 1 &&
-              SSL_CTX_use_PrivateKey(context, key) == 1;
-    EVP_PKEY_free(key);
+    bool ok = openssl.X509_check_private_key(openssl.SSL_CTX_get0_certificate(context), key) == 1 &&
+              openssl.SSL_CTX_use_PrivateKey(context, key) == 1;
+    openssl.EVP_PKEY_free(key);
     return ok || reject(file, "is not the key of ", certificate_path);
 }
 
@@ -124,46 +127,48 @@ static bool add_key(SSL_CTX *context, const struct pem_file *file, const char *c
 static bool verify_own(struct tls_credentials *credentials, const struct pem_file *file, int purpose)
 {
     SSL_CTX *context = credentials->context;
-    X509 *own = SSL_CTX_get0_certificate(context);
+    X509 *own = openssl.SSL_CTX_get0_certificate(context);
     STACK_OF(X509) *chain = NULL;
     char fault[TLS_MESSAGE_BYTES] = "cannot be checked: out of memory";
-    (void)SSL_CTX_get0_chain_certs(context, &chain);
-    X509_STORE_CTX *check = X509_STORE_CTX_new();
+    (void)openssl.SSL_CTX_get0_chain_certs(context, &chain);
+    X509_STORE_CTX *check = openssl.X509_STORE_CTX_new();
     bool ok = check != NULL &&
-              X509_STORE_CTX_init(check, SSL_CTX_get_cert_store(context), own, chain) == 1 &&
-              X509_STORE_CTX_set_purpose(check, purpose) == 1;
-    if (ok && X509_verify_cert(check) != 1) {
+              openssl.X509_STORE_CTX_init(check, openssl.SSL_CTX_get_cert_store(context), own,
+                                          chain) == 1 &&
+              openssl.X509_STORE_CTX_set_purpose(check, purpose) == 1;
+    if (ok && openssl.X509_verify_cert(check) != 1) {
         tls_certificate_fault(check, fault, sizeof fault);
         ok = false;
     }
     if (ok) {
         struct tls_expiry *expiry = &credentials->expiry;
         expiry->certificate = expiry->ca = tls_certificate_expiry(own);
-        chain = X509_STORE_CTX_get0_chain(check);
-        for (int i = 1; i < sk_X509_num(chain); i++) {
-            int64_t end = tls_certificate_expiry(sk_X509_value(chain, i));
+        chain = openssl.X509_STORE_CTX_get0_chain(check);
+        for (int i = 1; i < openssl.OPENSSL_sk_num(TLS_STACK(chain)); i++) {
+            int64_t end = tls_certificate_expiry(openssl.OPENSSL_sk_value(TLS_STACK(chain), i));
             expiry->ca = i == 1 || end < expiry->ca ? end : expiry->ca;
         }
     }
-    X509_STORE_CTX_free(check);
+    openssl.X509_STORE_CTX_free(check);
     return ok || reject(file, "", fault);
 }
 
 static bool build(struct tls_credentials *credentials, const struct pem_file *files, bool of_node)
 {
     const struct pem_file *own = &files[FILE_CERTIFICATE];
-    SSL_CTX *context = credentials->context = SSL_CTX_new(TLS_method());
-    if (context == NULL || SSL_CTX_set_min_proto_version(context, TLS1_3_VERSION) != 1) {
+    SSL_CTX *context = credentials->context = openssl.SSL_CTX_new(openssl.TLS_method());
+    if (context == NULL || openssl.SSL_CTX_set_min_proto_version(context, TLS1_3_VERSION) != 1) {
         return reject(&files[FILE_CA], "cannot be used, because TLS 1.3 fails: ", tls_reason());
     }
     /* After a failover, clients meet another node, which could not use a ticket. */
-    (void)SSL_CTX_set_num_tickets(context, 0);
-    (void)SSL_CTX_set_session_cache_mode(context, SSL_SESS_CACHE_OFF);
+    (void)openssl.SSL_CTX_set_num_tickets(context, 0);
+    (void)openssl.SSL_CTX_set_session_cache_mode(context, SSL_SESS_CACHE_OFF);
     /* The other side has the CA. A copy would cost it memory for each connection. */
-    (void)SSL_CTX_set_mode(context, SSL_MODE_RELEASE_BUFFERS | SSL_MODE_NO_AUTO_CHAIN);
-    (void)SSL_CTX_set_max_cert_list(context, CHAIN_BYTES_MAX);
+    (void)openssl.SSL_CTX_set_mode(context, SSL_MODE_RELEASE_BUFFERS | SSL_MODE_NO_AUTO_CHAIN);
+    (void)openssl.SSL_CTX_set_max_cert_list(context, CHAIN_BYTES_MAX);
     /* An intermediate CA can be trusted without all else that its root has signed. */
-    (void)X509_STORE_set_flags(SSL_CTX_get_cert_store(context), X509_V_FLAG_PARTIAL_CHAIN);
+    (void)openssl.X509_STORE_set_flags(openssl.SSL_CTX_get_cert_store(context),
+                                       X509_V_FLAG_PARTIAL_CHAIN);
     if (!add_certificates(context, &files[FILE_CA], true)) {
         return false;
     }
@@ -173,8 +178,8 @@ static bool build(struct tls_credentials *credentials, const struct pem_file *fi
     if (!add_certificates(context, own, false) || !add_key(context, &files[FILE_KEY], own->path)) {
         return false;
     }
-    tls_certificate_names(SSL_CTX_get0_certificate(context), credentials->names);
-    tls_certificate_text(SSL_CTX_get0_certificate(context), credentials->text);
+    tls_certificate_names(openssl.SSL_CTX_get0_certificate(context), credentials->names);
+    tls_certificate_text(openssl.SSL_CTX_get0_certificate(context), credentials->text);
     return !of_node || (verify_own(credentials, own, X509_PURPOSE_SSL_SERVER) &&
                         verify_own(credentials, own, X509_PURPOSE_SSL_CLIENT));
 }
@@ -191,7 +196,7 @@ static struct tls_credentials *create(const struct pem_file *files, bool of_node
     bool same = previous != NULL;
     tls_enter();
     for (unsigned i = 0; i < FILES_COUNT && files[i].path != NULL; i++) {
-        same &= SHA256(files[i].data, files[i].size, credentials->digests[i]) != NULL;
+        same &= openssl.SHA256(files[i].data, files[i].size, credentials->digests[i]) != NULL;
     }
     same = same && memcmp(previous->digests, credentials->digests, sizeof previous->digests) == 0;
     bool built = !same && build(credentials, files, of_node);
@@ -213,7 +218,9 @@ struct tls_credentials *tls_credentials_load(const struct tls_files *files,
         [FILE_KEY] = {.path = files->key, .message = ret_message},
     };
     ret_message[0] = '\0';
-    bool ok = read_file(&pems[FILE_CA]);
+    const char *missing = tls_load();
+    bool ok = missing == NULL ? read_file(&pems[FILE_CA])
+                              : reject(&pems[FILE_CA], "cannot be used: ", missing);
     if (ok && files->certificate != NULL) {
         ok = read_file(&pems[FILE_CERTIFICATE]) && read_file(&pems[FILE_KEY]);
     }
@@ -239,7 +246,7 @@ void tls_credentials_unref(struct tls_credentials *credentials)
 {
     if (credentials != NULL && atomic_fetch_sub(&credentials->references, 1) == 1) {
         tls_enter();
-        SSL_CTX_free(credentials->context);
+        openssl.SSL_CTX_free(credentials->context);
         tls_leave();
         free(credentials);
     }

@@ -2,21 +2,10 @@
 #ifndef LOCKSTEP_PROTOCOL_STREAM_TLS_INTERNAL_H
 #define LOCKSTEP_PROTOCOL_STREAM_TLS_INTERNAL_H
 
-#include <openssl/err.h>
-#include <openssl/ssl.h>
-#include <openssl/x509v3.h>
-
+#include "protocol/openssl/tls_library.h"
 #include "protocol/stream/tls_credentials.h"
 
 enum { TLS_TEXT_BYTES = 320 };
-
-/* ---- tls_library.c ---- */
-
-/* Every use of OpenSSL stands between these two. They do not nest. */
-void tls_enter(void);
-void tls_leave(void);
-/* The reason of this thread's first error. Static memory. */
-const char *tls_reason(void);
 
 /* ---- tls_certificate.c: the formats are those of tls_credentials.h ---- */
 

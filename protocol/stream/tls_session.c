@@ -28,11 +28,11 @@ static BIO_METHOD *method;
 
 static int bio_read(BIO *bio, char *data, size_t size, size_t *ret_size)
 {
-    struct tls_session *session = BIO_get_data(bio);
-    BIO_clear_retry_flags(bio);
+    struct tls_session *session = openssl.BIO_get_data(bio);
+    openssl.BIO_clear_retry_flags(bio);
     *ret_size = size < session->in_size ? size : session->in_size;
     if (*ret_size == 0) {
-        BIO_set_retry_read(bio);
+        openssl.BIO_set_retry_read(bio);
         return 0;
     }
     memcpy(data, session->in, *ret_size);
@@ -43,8 +43,8 @@ static int bio_read(BIO *bio, char *data, size_t size, size_t *ret_size)
 
 static int bio_write(BIO *bio, const char *data, size_t size, size_t *ret_size)
 {
-    const struct tls_session *session = BIO_get_data(bio);
-    BIO_clear_retry_flags(bio);
+    const struct tls_session *session = openssl.BIO_get_data(bio);
+    openssl.BIO_clear_retry_flags(bio);
     *ret_size = proto_buffer_append(session->out, data, size) ? size : 0;
     return *ret_size == size;
 }
@@ -59,11 +59,11 @@ static long bio_control(BIO *bio, int command, long number, void *pointer)
 
 static void method_create(void)
 {
-    method = BIO_meth_new(BIO_TYPE_SOURCE_SINK, "lockstep");
+    method = openssl.BIO_meth_new(BIO_TYPE_SOURCE_SINK, "lockstep");
     if (method != NULL) {
-        (void)BIO_meth_set_read_ex(method, bio_read);
-        (void)BIO_meth_set_write_ex(method, bio_write);
-        (void)BIO_meth_set_ctrl(method, bio_control);
+        (void)openssl.BIO_meth_set_read_ex(method, bio_read);
+        (void)openssl.BIO_meth_set_write_ex(method, bio_write);
+        (void)openssl.BIO_meth_set_ctrl(method, bio_control);
     }
 }
 
@@ -84,8 +84,9 @@ static int on_verified(int ok, X509_STORE_CTX *check)
 {
     if (ok != 1) {
         char fault[TLS_MESSAGE_BYTES];
-        const SSL *ssl = X509_STORE_CTX_get_ex_data(check, SSL_get_ex_data_X509_STORE_CTX_idx());
-        struct tls_session *session = BIO_get_data(SSL_get_rbio(ssl));
+        const SSL *ssl =
+            openssl.X509_STORE_CTX_get_ex_data(check, openssl.SSL_get_ex_data_X509_STORE_CTX_idx());
+        struct tls_session *session = openssl.BIO_get_data(openssl.SSL_get_rbio(ssl));
         tls_certificate_fault(check, fault, sizeof fault);
         (void)fail(session, STREAM_ERROR_CERTIFICATE, "its certificate ", fault);
     }
@@ -114,14 +115,14 @@ static const char *rejection(unsigned long error)
 /* After a call of OpenSSL that did not succeed. @return 0 if it only needs more input. */
 static int judge(struct tls_session *session, int result)
 {
-    int kind = SSL_get_error(session->ssl, result);
+    int kind = openssl.SSL_get_error(session->ssl, result);
     if (kind == SSL_ERROR_WANT_READ) {
         return 0;
     }
     if (kind == SSL_ERROR_ZERO_RETURN) {
         return fail(session, UV_EOF, "it closed the connection", "");
     }
-    const char *rejected = rejection(ERR_peek_error());
+    const char *rejected = rejection(openssl.ERR_peek_error());
     if (rejected != NULL) {
         return fail(session, STREAM_ERROR_CERTIFICATE, rejected,
                     tls_credentials_text(session->credentials));
@@ -151,7 +152,7 @@ void tls_session_free(struct tls_session *session)
 {
     if (session != NULL) {
         tls_enter();
-        SSL_free(session->ssl);
+        openssl.SSL_free(session->ssl);
         tls_leave();
         free(session->names);
         free(session->why);
@@ -162,20 +163,20 @@ void tls_session_free(struct tls_session *session)
 static bool begin(struct tls_session *session)
 {
     (void)pthread_once(&method_once, method_create);
-    session->ssl = SSL_new(tls_credentials_context(session->credentials));
-    BIO *bio = session->ssl == NULL || method == NULL ? NULL : BIO_new(method);
+    session->ssl = openssl.SSL_new(tls_credentials_context(session->credentials));
+    BIO *bio = session->ssl == NULL || method == NULL ? NULL : openssl.BIO_new(method);
     if (bio == NULL) {
         return false;
     }
-    BIO_set_data(bio, session);
-    BIO_set_init(bio, 1);
-    SSL_set_bio(session->ssl, bio, bio);
+    openssl.BIO_set_data(bio, session);
+    openssl.BIO_set_init(bio, 1);
+    openssl.SSL_set_bio(session->ssl, bio, bio);
     bool verifies = session->role != TLS_SERVER_ANONYMOUS;
-    SSL_set_verify(session->ssl, verifies ? SSL_VERIFY_PEER : SSL_VERIFY_NONE, on_verified);
+    openssl.SSL_set_verify(session->ssl, verifies ? SSL_VERIFY_PEER : SSL_VERIFY_NONE, on_verified);
     if (session->role == TLS_CLIENT) {
-        SSL_set_connect_state(session->ssl);
+        openssl.SSL_set_connect_state(session->ssl);
     } else {
-        SSL_set_accept_state(session->ssl);
+        openssl.SSL_set_accept_state(session->ssl);
     }
     return true;
 }
@@ -183,8 +184,8 @@ static bool begin(struct tls_session *session)
 static int complete(struct tls_session *session)
 {
     char names[TLS_NAMES_BYTES] = "";
-    const X509 *certificate = SSL_get0_peer_certificate(session->ssl);
-    if (certificate != NULL && SSL_get_verify_result(session->ssl) == X509_V_OK) {
+    const X509 *certificate = openssl.SSL_get0_peer_certificate(session->ssl);
+    if (certificate != NULL && openssl.SSL_get_verify_result(session->ssl) == X509_V_OK) {
         tls_certificate_names(certificate, names);
     }
     session->names = strdup(names);
@@ -200,7 +201,7 @@ int tls_session_handshake(struct tls_session *session, struct proto_buffer *in,
     session->out = out;
     tls_enter();
     if (session->ssl != NULL || begin(session)) {
-        int result = SSL_do_handshake(session->ssl);
+        int result = openssl.SSL_do_handshake(session->ssl);
         error = result == 1 ? complete(session) : judge(session, result);
     }
     tls_leave();
@@ -226,9 +227,9 @@ int tls_session_decrypt(struct tls_session *session, uint8_t *buffer, size_t *si
     session->out = out;
     tls_enter();
     /* OpenSSL has kept at most one record, so the plain text never reaches the unread input. */
-    while (error == 0 && (session->in_size > 0 || SSL_pending(session->ssl) > 0)) {
+    while (error == 0 && (session->in_size > 0 || openssl.SSL_pending(session->ssl) > 0)) {
         size_t got = 0;
-        int result = SSL_read_ex(session->ssl, end, (size_t)(session->in - end), &got);
+        int result = openssl.SSL_read_ex(session->ssl, end, (size_t)(session->in - end), &got);
         end += got;
         error = result == 1 ? 0 : judge(session, result);
     }
@@ -244,7 +245,7 @@ int tls_session_encrypt(struct tls_session *session, const void *data, size_t si
     size_t written = 0;
     session->out = out;
     tls_enter();
-    int result = SSL_write_ex(session->ssl, data, size, &written);
+    int result = openssl.SSL_write_ex(session->ssl, data, size, &written);
     tls_leave();
     if (result == 1) {
         return 0;
@@ -256,6 +257,6 @@ void tls_session_shutdown(struct tls_session *session, struct proto_buffer *out)
 {
     session->out = out;
     tls_enter();
-    (void)SSL_shutdown(session->ssl); /* the socket's end follows in any case */
+    (void)openssl.SSL_shutdown(session->ssl); /* the socket's end follows in any case */
     tls_leave();
 }

@@ -41,6 +41,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     }
     LOCKSTEP_ASSERT(node_uri_is_among(names, 7, 1) <= node_uri_is_among(names, 0, 0));
     free(names);
+    (void)tls_load(); /* tls_enter() asserts it */
     tls_enter();
     X509 *certificate = d2i_X509(NULL, &data, (long)size);
     if (certificate != NULL) {

@@ -168,7 +168,7 @@ ARROWS = {
     "http": ("protocol/", "http/"),
     "client/core": ("protocol/", "client/core/", "client/include/lockstep.h"),
     "client/cli": ("client/cli/", "client/core/endpoints.h", "protocol/text/", "protocol/access/", "protocol/decode.h",
-                   "lockstep.h"),
+                   "protocol/openssl/", "lockstep.h"),
     "client": ("protocol/", "client/", "lockstep.h"),
 }
 RAFT_FOLDERS = ("node/replica/", "tests/")

@@ -110,6 +110,7 @@ static atomic_bool inside;
 
 static void *use_openssl(void *unused)
 {
+    (void)tls_load();
     tls_enter();
     inside = true;
     (void)sem_post(&entered);

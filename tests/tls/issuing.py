@@ -2,7 +2,9 @@
 
 import json
 import os
+import socket
 from pathlib import Path
+from unittest import mock
 
 from secured import PROGRAMS, check, command, connect, run
 
@@ -28,6 +30,18 @@ def creates_adds_and_renews():
     check(issued("--nodes=1,2")["node-2"] == "uri:lockstep://example/node/2", "wrong cluster")
     changed = [path for path, data in contents().items() if before.get(path, data) != data]
     check(changed == ["made/node-1/node.crt"], f"a renewal has changed {changed}")
+
+
+def only_tls_needs_openssl():
+    Path("damaged").mkdir()
+    for name in "libssl.so.3", "libcrypto.so.3":
+        Path("damaged", name).write_text("no library", encoding="ascii")
+    with mock.patch.dict(os.environ, LD_LIBRARY_PATH=os.path.abspath("damaged")):
+        command("--version")
+        command("certificates", "made", "--nodes=1", fails="cannot load OpenSSL")
+        with socket.create_server(("127.0.0.1", 0)) as node:
+            command(f"--endpoints=127.0.0.1:{node.getsockname()[1]}", "--identity=made/client-web",
+                    "list", fails="install libssl.so.3")
 
 
 def mistakes_change_nothing():
@@ -69,6 +83,7 @@ def local_cluster_needs_no_settings(directory):
 
 def test(directory):
     creates_adds_and_renews()
+    only_tls_needs_openssl()
     mistakes_change_nothing()
     local_cluster_needs_no_settings(directory)
 
