@@ -52,7 +52,7 @@ static void original_signals(const sigset_t *ignored)
     (void)sigprocmask(SIG_SETMASK, &none, NULL);
 }
 
-/* In the child. If the command cannot be executed, writes the reason to `report`; otherwise the descriptor closes. */
+/* In the child of vfork(): only system calls. If the command cannot be executed, writes the reason to `report`; otherwise the descriptor closes. */
 static _Noreturn void run_child(const struct command *command, char **argv, pid_t parent, int report)
 {
     (void)setpgid(0, 0);
@@ -71,6 +71,23 @@ static _Noreturn void run_child(const struct command *command, char **argv, pid_
     _exit(written == (ssize_t)sizeof error ? CLI_EXIT_CANNOT_RUN : CLI_EXIT_FAILED);
 }
 
+/* As posix_spawn() does it, which cannot ask for a signal at the parent's death. fork() would copy the page tables, for a tenth
+ * of the time of a short command. The child shares our memory, so none of our handlers may run in it. */
+static pid_t start_child(const struct command *command, char **argv, int report)
+{
+    sigset_t all;
+    sigset_t before;
+    pid_t parent = getpid();
+    (void)sigfillset(&all);
+    (void)pthread_sigmask(SIG_SETMASK, &all, &before);
+    pid_t pid = vfork();
+    if (pid == 0) {
+        run_child(command, argv, parent, report);
+    }
+    (void)pthread_sigmask(SIG_SETMASK, &before, NULL); /* leaves errno alone */
+    return pid;
+}
+
 int command_start(struct command *command, char **argv)
 {
     int report[2];
@@ -78,16 +95,12 @@ int command_start(struct command *command, char **argv)
     if (pipe2(report, O_CLOEXEC) != 0) {
         return errno;
     }
-    pid_t parent = getpid();
-    pid_t pid = fork();
+    pid_t pid = start_child(command, argv, report[1]);
     if (pid < 0) {
         error = errno;
-    } else if (pid == 0) {
-        run_child(command, argv, parent, report[1]);
     }
     (void)close(report[1]);
     if (pid > 0) {
-        (void)setpgid(pid, pid); /* both sides do it, so that neither can come too early */
         ssize_t size = read(report[0], &error, sizeof error);
         error = size == (ssize_t)sizeof error ? error : 0;
     }
