@@ -69,7 +69,9 @@ def speed(arguments):
             for turn in range(arguments.rounds):
                 for nodes in (plain, tls) if turn % 2 else (tls, plain):
                     nodes.choose()
-                    runs[nodes].append(measure(nodes, arguments, "w1", clients))
+                    # Clients that began at a follower would make handshakes in the measured time.
+                    runs[nodes].append(measure(nodes, arguments, "w1", clients, warmup=0.2,
+                                               endpoints=nodes.leader().address))
             for name, figure in FIGURES.items():
                 without, secured = ([figure(run) for run in runs[nodes]] for nodes in (plain, tls))
                 ratios = [b / a for a, b in zip(without, secured)]
@@ -119,8 +121,8 @@ def main():
     parser.add_argument("part", choices=("speed", "idle", "busy"))
     parser.add_argument("--bin", default=pathlib.Path(__file__).parents[2] / "build/release/bin")
     parser.add_argument("--data-root", default="/var/tmp", help="on a real disk")
-    parser.add_argument("--rounds", type=int, default=6, help="of speed")
-    parser.add_argument("--seconds", type=float, default=1.5, help="of each round")
+    parser.add_argument("--rounds", type=int, default=24, help="of speed")
+    parser.add_argument("--seconds", type=float, default=0.5, help="of each round")
     parser.add_argument("--clients", type=int, default=2000, help="of idle and busy")
     parser.add_argument("--processes", type=int, default=1, help="of the load generator")
     # During the warm-up, clients move from their relays to the leader.
