@@ -75,13 +75,23 @@ static uint64_t answer(struct core *core, struct local_time now, struct request 
     return 1;
 }
 
+static struct local_time ask_due(const struct reads *reads)
+{
+    if (reads->gathered.count == 0) {
+        return LOCAL_TIME_NEVER;
+    }
+    bool waits = reads->asked.count > READS_LOADED && reads->gathered.count < reads->asked.count;
+    return (struct local_time){reads->asked_at.ms + (waits ? READS_GATHER_MS : 0)};
+}
+
 /* Ask for one proof for all that were gathered. The replica may call back from within the question. */
 static void ask(struct core *core, struct local_time now)
 {
     struct reads *reads = &core->reads;
-    if (reads->gathered.count == 0) {
+    if (now.ms < ask_due(reads).ms) {
         return;
     }
+    reads->asked_at = now;
     uint64_t read_id = ++reads->last_read_id;
     struct request *request;
     while ((request = request_list_take(&reads->gathered)) != NULL) {
@@ -127,7 +137,7 @@ static void hold(struct core *core, struct local_time now, struct request *reque
 static void release_held(struct core *core, struct local_time now)
 {
     struct reads *reads = &core->reads;
-    if (now.ms < reads_deadline(core).ms) {
+    if (now.ms < reads->held_until.ms) {
         return;
     }
     struct request *request;
@@ -138,7 +148,8 @@ static void release_held(struct core *core, struct local_time now)
 
 struct local_time reads_deadline(const struct core *core)
 {
-    return core->reads.held.count > 0 ? core->reads.held_until : LOCAL_TIME_NEVER;
+    const struct reads *reads = &core->reads;
+    return local_time_earlier(ask_due(reads), reads->held.count > 0 ? reads->held_until : LOCAL_TIME_NEVER);
 }
 
 void reads_run(struct core *core, struct local_time now)

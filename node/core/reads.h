@@ -16,12 +16,17 @@
  * pages are the whole bound. */
 enum { READS_PER_TURN = 512, READS_WORK_PER_TURN = 32 * 1024, READS_HELD_MS = 10 };
 
+/* A proof costs four messages, however few reads share it. While more than READS_LOADED wait for theirs, a smaller group waits
+ * for company, until READS_GATHER_MS after the last proof began. */
+enum { READS_LOADED = 4, READS_GATHER_MS = 2 };
+
 struct reads {
-    struct request_list gathered; /* linearizable, of this turn */
+    struct request_list gathered; /* linearizable, for the next proof */
     struct request_list asked;    /* their proof is under way; in order of read_id */
     struct request_list now;      /* stale queries and local operations, and what is proven */
     struct request_list held;     /* of those, what waits for its client to read; looked at again then: */
     struct local_time held_until;
+    struct local_time asked_at;
     uint64_t last_read_id;
     uint64_t answered;
 };
@@ -30,7 +35,7 @@ void reads_add(struct core *core, struct request *request);
 void reads_run(struct core *core, struct local_time now);
 /* Every read with this id has its proof (or leadership was lost). */
 void reads_ready(struct core *core, uint64_t read_id, bool ok);
-/* When a turn is needed for what is held. */
+/* When a turn is needed for what is held or gathered. */
 struct local_time reads_deadline(const struct core *core);
 /* Leadership is lost: NOT_LEADER for those that have no proof. */
 void reads_abandon(struct core *core);

@@ -30,6 +30,34 @@ static void reads_of_a_turn_share_one_proof_and_wait_for_it(void **state)
     }
 }
 
+/* @return how many proofs are under way after a turn with so many new reads. */
+static unsigned proofs_after(struct harness *h, uint64_t connection, unsigned reads)
+{
+    for (unsigned i = 0; i < reads; i++) {
+        struct proto_request get = harness_get(++h->next_id, "k", false);
+        harness_send(h, connection, &get);
+    }
+    harness_turn(h, 0);
+    return h->reads_count;
+}
+
+static void under_load_few_reads_wait_for_company(void **state)
+{
+    struct harness *h = *state;
+    harness_lead(h);
+    uint64_t c = harness_connect(h);
+    assert_int_equal(proofs_after(h, c, READS_LOADED), 1);
+    assert_int_equal(proofs_after(h, c, 1), 2);
+    assert_int_equal(proofs_after(h, c, READS_LOADED), 2);
+    assert_int_equal(proofs_after(h, c, 1), 3);
+    assert_int_equal(proofs_after(h, c, 1), 3);
+    assert_int_equal(core_deadline(h->core).ms, h->now.ms + READS_GATHER_MS);
+    harness_turn(h, READS_GATHER_MS);
+    assert_int_equal(proofs_after(h, c, 1), 4);
+    harness_prove(h, true);
+    assert_int_equal(proofs_after(h, c, 0), 1); /* core C3: an earlier proof is not that of the last read */
+}
+
 /* How much is left of the lease of "k", and at what time. */
 static uint64_t remaining_of_k(struct harness *h, uint64_t connection, bool stale, uint64_t *ret_time_ms)
 {
@@ -360,6 +388,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         HARNESS_TEST(reads_of_a_turn_share_one_proof_and_wait_for_it),
+        HARNESS_TEST(under_load_few_reads_wait_for_company),
         HARNESS_TEST(what_remains_is_told_as_of_now_by_who_leads),
         HARNESS_TEST(a_client_that_has_much_to_read_yet_waits_for_more_answers),
         HARNESS_TEST(a_client_that_does_not_read_keeps_no_other_from_reading),
