@@ -175,6 +175,10 @@ function(lockstep_executable target)
     # The installed program finds the library that was installed with it, wherever that is.
     set_target_properties(${target} PROPERTIES
         RUNTIME_OUTPUT_DIRECTORY "${PROJECT_BINARY_DIR}/bin" INSTALL_RPATH "$ORIGIN/../${CMAKE_INSTALL_LIBDIR}")
+    # To make room for that path, CMake would add an empty one: the program would load libraries from the current directory.
+    if(ARG_INSTALL AND CMAKE_INSTALL_LIBDIR STREQUAL "lib" AND NOT CMAKE_SKIP_INSTALL_RPATH)
+        set_target_properties(${target} PROPERTIES BUILD_WITH_INSTALL_RPATH ON INSTALL_RPATH_USE_LINK_PATH ON)
+    endif()
     if(ARG_INSTALL)
         lockstep_installs(${target})
         install(TARGETS ${target} RUNTIME DESTINATION "${CMAKE_INSTALL_BINDIR}")
