@@ -176,7 +176,8 @@ function(lockstep_executable target)
     set_target_properties(${target} PROPERTIES
         RUNTIME_OUTPUT_DIRECTORY "${PROJECT_BINARY_DIR}/bin" INSTALL_RPATH "$ORIGIN/../${CMAKE_INSTALL_LIBDIR}")
     # To make room for that path, CMake would add an empty one: the program would load libraries from the current directory.
-    if(ARG_INSTALL AND CMAKE_INSTALL_LIBDIR STREQUAL "lib" AND NOT CMAKE_SKIP_INSTALL_RPATH)
+    if(ARG_INSTALL AND NOT CMAKE_SKIP_INSTALL_RPATH)
+        set_property(TARGET ${target} APPEND PROPERTY INSTALL_RPATH "$ORIGIN/../lib") # as in the build directory
         set_target_properties(${target} PROPERTIES BUILD_WITH_INSTALL_RPATH ON INSTALL_RPATH_USE_LINK_PATH ON)
     endif()
     if(ARG_INSTALL)
