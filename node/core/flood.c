@@ -5,9 +5,19 @@
 
 enum { MS_NS = 1000 * 1000, SECOND_NS = 1000 * MS_NS };
 
+static bool has_calmed(const struct flood *flood, struct local_time now)
+{
+    return now.ms >= flood->crowded_at.ms + FLOOD_END_MS;
+}
+
 void flood_count(struct flood *flood, struct local_time now, uint64_t cost, uint64_t waiting)
 {
-    flood->served_at = now;
+    if (waiting >= FLOOD_WAITING_MIN) {
+        flood->crowded_at = now;
+    } else if (has_calmed(flood, now)) {
+        *flood = (struct flood){0};
+        return;
+    }
     flood->served_count++;
     flood->served_cost += cost;
     flood->waiting_max = waiting > flood->waiting_max ? waiting : flood->waiting_max;
@@ -16,7 +26,7 @@ void flood_count(struct flood *flood, struct local_time now, uint64_t cost, uint
 
 void flood_forgive(struct flood *flood, struct local_time now)
 {
-    if (flood->served_count <= 1 || now.ms >= flood->served_at.ms + FLOOD_END_MS) {
+    if (flood->served_count <= 1 || has_calmed(flood, now)) {
         *flood = (struct flood){0};
     } else {
         flood->served_cost -= flood->served_cost / flood->served_count;

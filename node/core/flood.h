@@ -2,8 +2,9 @@
  *
  * A request that has waited in the backlog counts against its identity, and one that passes at once
  * counts for it. It floods when the difference exceeds FLOOD_COST_MIN and twice its longest backlog.
- * So a single burst is no flood, nor is what has piled up while the disk stood still. All is
- * forgotten when the difference is gone, or the backlog has been empty for FLOOD_END_MS. */
+ * So a single burst is no flood, even if it has piled up while the disk stood still. All is
+ * forgotten when the difference is gone, or the backlog has been shorter than FLOOD_WAITING_MIN for
+ * FLOOD_END_MS. At the flood's rate, even a few workers would keep it from becoming empty. */
 #ifndef LOCKSTEP_NODE_CORE_FLOOD_H
 #define LOCKSTEP_NODE_CORE_FLOOD_H
 
@@ -14,6 +15,7 @@
 
 enum {
     FLOOD_COST_MIN = 10000,
+    FLOOD_WAITING_MIN = 128,
     FLOOD_END_MS = 100,
     FLOOD_REST_MS = 2, /* between two portions of a flood */
 };
@@ -22,7 +24,7 @@ enum {
 struct flood {
     bool is_on;
     uint64_t served_count, served_cost, waiting_max;
-    struct local_time served_at;
+    struct local_time crowded_at;
     uint64_t booked_ns; /* local time up to which it has used its rate */
 };
 

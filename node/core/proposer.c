@@ -75,8 +75,9 @@ static uint64_t patience_ms(const struct core *core, const struct request *reque
     if (request_is_renewal(request)) {
         return renewal_patience_ms(core, request);
     }
-    if (scheduler_slows(core, request->tenant)) {
-        return PROPOSER_QUEUE_PATIENCE_MS;
+    /* A renewal may stand unread behind a reserved one (admission_limit L3). */
+    if (scheduler_slows(core, request->tenant) && !request->reserved) {
+        return core->now.ms - request->received_ms + PROPOSER_QUEUE_PATIENCE_MS; /* after its time in the backlog */
     }
     return request->message.kind == PROTO_LOCK_ACQUIRE ? acquire_patience_ms(core, request) : 0;
 }

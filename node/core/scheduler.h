@@ -46,7 +46,7 @@ struct scheduler {
     struct tree tenants;
     TAILQ_HEAD(tenants, tenant) ready; /* they may have a backlog and room for it */
     struct tenants resting;            /* S5: floods that are ahead of their rate, */
-    struct local_time rested;          /* and when they are looked at again */
+    struct local_time rested;          /* and when their rest ends */
     uint64_t protects_until_ms;        /* S5: an identity is active that does not flood */
     const struct tenant *last;         /* of the last request; only compared */
     uint64_t shared_until_ms;

@@ -178,6 +178,19 @@ static void a_flood_ends_when_its_backlog_is_empty(void **state)
     assert_true(keep_reading(&loud, *state) >= FLOOD_COST_MIN);
 }
 
+static void a_flood_ends_when_only_a_few_workers_go_on(void **state)
+{
+    enum { WORKERS = 32 };
+    struct user loud = slowed_flood(*state);
+    struct user calm = user_again(&loud, "uri:loud", "");
+    for (unsigned i = 0; i < WORKERS; i++) {
+        (void)user_send(&calm, reading("a"));
+    }
+    harness_disconnect(loud.h, loud.connection);
+    (void)keep_reading(&calm, *state);
+    assert_int_equal(keep_reading(&calm, *state), WORKERS * STEPS);
+}
+
 static void a_slow_flood_hears_of_a_new_leader_at_once(void **state)
 {
     struct user loud = slowed_flood(*state);
@@ -195,6 +208,10 @@ static void the_releases_of_a_flood_pass_its_backlog_and_wait_for_company(void *
     assert_int_equal(harness_counts(loud.h).commands_proposed, before);
     harness_turn(loud.h, PROPOSER_QUEUE_PATIENCE_MS);
     assert_int_equal(harness_counts(loud.h).commands_proposed, before + 1);
+    loud.h->core->options.requests_per_connection_max = 100; /* a full connection does not wait */
+    (void)user_send(&loud, releasing("a", 1));
+    harness_turn(loud.h, 0);
+    assert_int_equal(harness_counts(loud.h).commands_proposed, before + 2);
 }
 
 /* Of each burst, some requests pass at once and the others wait. */
@@ -256,6 +273,7 @@ int main(void)
         ACCESS_TEST(two_floods_share_all_there_is),
         ACCESS_TEST(a_flood_rate_of_zero_sets_no_limit),
         ACCESS_TEST(a_flood_ends_when_its_backlog_is_empty),
+        ACCESS_TEST(a_flood_ends_when_only_a_few_workers_go_on),
         ACCESS_TEST(a_slow_flood_hears_of_a_new_leader_at_once),
         ACCESS_TEST(the_releases_of_a_flood_pass_its_backlog_and_wait_for_company),
         cmocka_unit_test(bursts_are_a_flood_if_they_are_frequent_and_mostly_wait),

@@ -30,7 +30,7 @@ static void reads_of_a_turn_share_one_proof_and_wait_for_it(void **state)
     }
 }
 
-/* @return how many proofs are under way after a turn with so many new reads. */
+/* @return how many proofs are under way after a turn with `reads` new ones. */
 static unsigned proofs_after(struct harness *h, uint64_t connection, unsigned reads)
 {
     for (unsigned i = 0; i < reads; i++) {
