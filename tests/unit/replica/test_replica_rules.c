@@ -405,6 +405,9 @@ static void nothing_moves_while_a_snapshot_is_put_in_place(void **state)
         for (unsigned ms = 0; ms < 6000; ms++) {
             cluster_run(cluster, 1);
             look(cluster, absent, &installing, &applied, &count);
+            if (installing && i % 2 == 0) { /* the many steps of the restore overtake the log's one write */
+                simulated_disk_latency(cluster->nodes[absent].disk, cluster->now_ms, 0, 1);
+            }
         }
         simulated_disk_latency(cluster->nodes[absent].disk, cluster->now_ms, 0, 1);
         cluster_converge(cluster);
