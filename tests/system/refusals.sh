@@ -69,8 +69,9 @@ wait "$second" || fail "the second ended with $?"
 story "more clients connect than connections-max allows"
 log=$dir/cluster/node-$(leader)/log
 fillers=()
+endpoint=$(cut -d, -f"$(leader)" <<<"$LOCKSTEP_ENDPOINTS") # with several, a new client may take two places for a moment
 for i in $(seq "$connections_max"); do
-    "$lockstep" lock "filler-$i" -- sleep 1000 2>/dev/null &
+    "$lockstep" -e "$endpoint" lock "filler-$i" -- sleep 1000 2>/dev/null &
     fillers+=("$!")
     children+=("$!")
 done
