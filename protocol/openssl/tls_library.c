@@ -2,8 +2,8 @@
  *
  *  G1  fork() waits until none of our threads is within OpenSSL. Otherwise the child could inherit
  *      one of OpenSSL's locks from a thread that does not exist there.
- *  G2  A use of OpenSSL begins and ends with an empty error queue. Otherwise the error of one
- *      connection would end another. */
+ *  G2  The error queue is empty before a call whose errors are read, and a failure leaves nothing
+ *      in it. Otherwise the error of one connection, or of the program, would end another. */
 #include "protocol/openssl/tls_library.h"
 
 #include <dlfcn.h>
@@ -90,8 +90,19 @@ const char *tls_load(void)
     return loaded ? NULL : why;
 }
 
+void tls_block_forks(void)
+{
+    LOCKSTEP_ASSERT(is_loaded);
+    (void)pthread_rwlock_rdlock(&gate); /* G1 */
+}
+
+void tls_allow_forks(void)
+{
+    (void)pthread_rwlock_unlock(&gate);
+}
+
 /* G2. Looking is much cheaper than clearing. */
-static void clear_errors(void)
+void tls_clear_errors(void)
 {
     if (openssl.ERR_peek_error() != 0) {
         openssl.ERR_clear_error();
@@ -100,15 +111,14 @@ static void clear_errors(void)
 
 void tls_enter(void)
 {
-    LOCKSTEP_ASSERT(is_loaded);
-    (void)pthread_rwlock_rdlock(&gate); /* G1 */
-    clear_errors();
+    tls_block_forks();
+    tls_clear_errors();
 }
 
 void tls_leave(void)
 {
-    clear_errors();
-    (void)pthread_rwlock_unlock(&gate);
+    tls_clear_errors();
+    tls_allow_forks();
 }
 
 const char *tls_reason(void)

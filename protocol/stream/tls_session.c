@@ -217,6 +217,15 @@ const char *tls_session_names(const struct tls_session *session)
 
 /* ---- records ---- */
 
+/* tls_library G2 */
+static void leave_records(bool has_failed)
+{
+    if (has_failed) {
+        tls_clear_errors();
+    }
+    tls_allow_forks();
+}
+
 int tls_session_decrypt(struct tls_session *session, uint8_t *buffer, size_t *size,
                         struct proto_buffer *out)
 {
@@ -233,7 +242,7 @@ int tls_session_decrypt(struct tls_session *session, uint8_t *buffer, size_t *si
         end += got;
         error = result == 1 ? 0 : judge(session, result);
     }
-    tls_leave();
+    leave_records(error != 0);
     session->in_size = 0;
     *size = (size_t)(end - buffer);
     return error;
@@ -244,9 +253,9 @@ int tls_session_encrypt(struct tls_session *session, const void *data, size_t si
 {
     size_t written = 0;
     session->out = out;
-    tls_enter();
+    tls_block_forks();
     int result = openssl.SSL_write_ex(session->ssl, data, size, &written);
-    tls_leave();
+    leave_records(result != 1);
     if (result == 1) {
         return 0;
     }

@@ -1,4 +1,5 @@
 /* Plain and TLS streams. The tests can stop the worker before each of its jobs. */
+#include <openssl/err.h>
 #include <pthread.h>
 #include <semaphore.h>
 #include <signal.h>
@@ -170,6 +171,34 @@ static void a_forged_record_ends_only_its_connection(void **state)
     RUN_UNTIL(other.server->received == PART_BYTES_MAX)
 }
 
+/* tls_library G2. The program may use OpenSSL on the loop's thread too. */
+static void no_error_passes_between_the_program_and_a_stream(void **state)
+{
+    static const uint8_t record[5 + 32] = {23, 3, 3, 0, 32};
+    (void)state;
+    struct pair pair = connect_pair();
+    send_pattern(pair.client, 1);
+    RUN_UNTIL(pair.server->received == 1)
+    ERR_raise(ERR_LIB_USER, 1);
+    assert_int_equal(write(stream_socket(pair.client->stream), record, 5), 5);
+    RUN_UNTIL(ERR_peek_error() == 0)
+    assert_int_equal(pair.server->error, 0); /* it waits for the rest */
+
+    stream_pause(pair.client->stream, true);
+    assert_int_equal(write(stream_socket(pair.client->stream), record + 5, 32), 32);
+    for (uint64_t limit_ns = uv_hrtime() + UINT64_C(30000000000); pair.server->error == 0;) {
+        assert_true(uv_hrtime() < limit_ns);
+        stream_poll(pair.server->stream); /* the loop would also free it, which clears the queue */
+    }
+    assert_int_equal(ERR_peek_error(), 0);
+
+    pair = connect_pair();
+    send_pattern(pair.client, 1);
+    assert_int_equal(stream_shutdown(pair.client->stream), 0);
+    assert_int_equal(stream_write(pair.client->stream, "a", 1), UV_EPROTO);
+    assert_int_equal(ERR_peek_error(), 0);
+}
+
 static struct pair connect_and_queue(void)
 {
     gated = true;
@@ -277,6 +306,7 @@ int main(void)
         TEST(different_modes_fail_at_once),
         TEST(plain_text_may_begin_like_tls),
         TEST(a_forged_record_ends_only_its_connection),
+        TEST(no_error_passes_between_the_program_and_a_stream),
         TEST(peers_go_before_waiting_clients),
         TEST(under_overload_the_newest_client_goes_first),
         TEST(a_client_may_leave_while_the_worker_has_it),
