@@ -44,8 +44,8 @@ static struct cluster *handing_over_under_load(unsigned round, unsigned *ret_old
     return cluster;
 }
 
-/* Who takes over lacks entries in that moment, or writes them still: it is told to stand when it does so no longer, not before,
- * since it would not. */
+/* The successor still lacks or writes entries. The leader waits for that, because the successor
+ * would not start an election before. */
 static void leadership_is_handed_over_in_the_middle_of_work(void **state)
 {
     (void)state;
@@ -58,8 +58,8 @@ static void leadership_is_handed_over_in_the_middle_of_work(void **state)
     }
 }
 
-/* The stream to it breaks before raft's word has left, or with it: it is told when there is a stream again and it has everything,
- * long before the transfer would be given up. */
+/* The stream to the successor breaks and loses raft's message. The leader repeats it on the next
+ * stream, long before the transfer would time out. */
 static void who_takes_over_is_told_though_its_stream_breaks(void **state)
 {
     (void)state;
@@ -104,7 +104,8 @@ static void leadership_is_not_handed_to_a_named_voter_that_is_gone_or_far_behind
     cluster_free(cluster);
 }
 
-/* The others commit without it. What waits for its disk must not grow for ever, nor the cluster be as slow as that disk. */
+/* The others commit without the slow leader. Its unwritten entries must stay limited, and its disk
+ * must not slow the cluster down. */
 static void a_leader_whose_disk_is_behind_proposes_no_more_and_hands_over(void **state)
 {
     enum { HELD_MAX = 1024 * 1024, COMMAND = 4000 };
