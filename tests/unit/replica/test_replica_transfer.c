@@ -148,7 +148,7 @@ static void a_leader_that_has_its_log_to_apply_is_not_behind(void **state)
 {
     (void)state;
     struct cluster_options options = cluster_options(3, seed);
-    options.log_held_bytes_max = 100 * 1000;
+    options.log_held_bytes_max = UINT64_C(100) * 1000;
     struct cluster *cluster = cluster_started(options);
     for (unsigned i = 0; i < 50; i++) {
         cluster_command(cluster, 3000);
