@@ -27,7 +27,7 @@ const char *tls_load(void);
 /* In the library and the node, every use of OpenSSL stands between these two. They do not nest. */
 void tls_enter(void);
 void tls_leave(void);
-/* Their parts, for records, where each look at the error queue counts. The caller keeps G2. */
+/* Their parts, for records, where each look at the error queue counts. See tls_library G2. */
 void tls_block_forks(void);
 void tls_allow_forks(void);
 void tls_clear_errors(void);
