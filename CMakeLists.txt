@@ -17,7 +17,7 @@ endif()
 
 lockstep_installation_begin()
 
-# In the order in which the parts may depend on each other. A folder joins the build when it has a CMakeLists.txt.
+# In the order in which the parts may depend on each other.
 lockstep_folders(
     protocol/text
     protocol
@@ -37,7 +37,6 @@ if(LOCKSTEP_PROGRAMS)
         node/peers
         node/replica
         node/settings
-        node/access
         node/core
         node/recovery
         node

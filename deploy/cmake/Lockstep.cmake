@@ -63,7 +63,7 @@ include(GNUInstallDirs)
 # Links of an earlier folder layout would lead the new ones into the source tree.
 file(REMOVE_RECURSE "${PROJECT_BINARY_DIR}/include")
 
-# Add each of the folders that has a CMakeLists.txt.
+# Add the folders in this order. A missing one is an error.
 function(lockstep_folders)
     # CMake installs nothing of such a folder, and builds only the targets that others need.
     set(on_demand "")
@@ -71,13 +71,7 @@ function(lockstep_folders)
         set(on_demand EXCLUDE_FROM_ALL)
     endif()
     foreach(folder IN LISTS ARGN)
-        if(EXISTS "${PROJECT_SOURCE_DIR}/${folder}/CMakeLists.txt")
-            add_subdirectory("${folder}" ${on_demand})
-        endif()
-        # Joining the build later must reconfigure it, also when the file appears after this run.
-        if(IS_DIRECTORY "${PROJECT_SOURCE_DIR}/${folder}")
-            file(GLOB ignored CONFIGURE_DEPENDS "${PROJECT_SOURCE_DIR}/${folder}/CMakeLists.txt")
-        endif()
+        add_subdirectory("${folder}" ${on_demand})
     endforeach()
 endfunction()
 
@@ -239,6 +233,12 @@ function(lockstep_command_test name)
     if(NOT ARG_LABELS)
         set(ARG_LABELS unit)
     endif()
+    foreach(word IN LISTS ARG_COMMAND)
+        cmake_path(IS_PREFIX CMAKE_CURRENT_SOURCE_DIR "${word}" is_script)
+        if(is_script AND NOT EXISTS "${word}")
+            lockstep_refuse("${name}: ${word} is missing.")
+        endif()
+    endforeach()
     add_test(NAME ${name} COMMAND ${ARG_COMMAND})
     lockstep_test_properties(${name} "${ARG_TIMEOUT}" "${ARG_LABELS}")
 endfunction()

@@ -1,19 +1,13 @@
 # Whether the pages say what the code does, and whether the README's commands work.
 find_package(Python3 REQUIRED COMPONENTS Interpreter)
 
-if(TARGET lockstepd)
-    lockstep_command_test(docs
-        COMMAND Python3::Interpreter -B "${CMAKE_CURRENT_SOURCE_DIR}/docs.py" --bin "$<TARGET_FILE_DIR:lockstepd>"
-            --cc "${CMAKE_C_COMPILER}"
-        LABELS tidy TIMEOUT 300)
-endif()
-if(TARGET lockstepd AND TARGET lockstep)
-    lockstep_command_test(readme_tour
-        COMMAND "${CMAKE_CURRENT_SOURCE_DIR}/tour" "$<TARGET_FILE_DIR:lockstepd>"
-        LABELS system smoke TIMEOUT 120)
-endif()
-if(TARGET lockstepd AND TARGET lockstep)
-    lockstep_command_test(manual
-        COMMAND Python3::Interpreter -B "${CMAKE_CURRENT_SOURCE_DIR}/manual.py" "$<TARGET_FILE_DIR:lockstepd>"
-        LABELS tidy TIMEOUT 300)
-endif()
+lockstep_command_test(docs
+    COMMAND Python3::Interpreter -B "${CMAKE_CURRENT_SOURCE_DIR}/docs.py" --bin "$<TARGET_FILE_DIR:lockstepd>"
+        --cc "${CMAKE_C_COMPILER}"
+    LABELS tidy TIMEOUT 300)
+lockstep_command_test(readme_tour
+    COMMAND "${CMAKE_CURRENT_SOURCE_DIR}/tour" "$<TARGET_FILE_DIR:lockstepd>"
+    LABELS system smoke TIMEOUT 120)
+lockstep_command_test(manual
+    COMMAND Python3::Interpreter -B "${CMAKE_CURRENT_SOURCE_DIR}/manual.py" "$<TARGET_FILE_DIR:lockstepd>"
+    LABELS tidy TIMEOUT 300)

@@ -1,5 +1,5 @@
 # Strangers do not build with our sanitizers, so an installation is tried without them only.
-if(TARGET liblockstep AND NOT LOCKSTEP_ASAN AND NOT LOCKSTEP_TSAN AND NOT LOCKSTEP_FUZZ AND NOT LOCKSTEP_COVERAGE)
+if(NOT LOCKSTEP_ASAN AND NOT LOCKSTEP_TSAN AND NOT LOCKSTEP_FUZZ AND NOT LOCKSTEP_COVERAGE)
     lockstep_command_test(install
         COMMAND "${CMAKE_CURRENT_SOURCE_DIR}/install" "${CMAKE_BINARY_DIR}" "${CMAKE_C_COMPILER}"
         LABELS install TIMEOUT 300)

@@ -1,5 +1,5 @@
 # The packages and the image on fresh Debian systems. docs/install.md says what these tests need.
-if(NOT TARGET load_check OR lockstep_sanitizers OR LOCKSTEP_COVERAGE)
+if(lockstep_sanitizers OR LOCKSTEP_COVERAGE)
     return()
 endif()
 

@@ -1,10 +1,8 @@
 # Whole clusters in simulated time: sim.h says how the files share the work.
-if(NOT EXISTS "${CMAKE_CURRENT_SOURCE_DIR}/promises.c")
-    return()
-endif()
-file(GLOB checks CONFIGURE_DEPENDS RELATIVE "${CMAKE_CURRENT_SOURCE_DIR}" clients*.c oracle*.c promises*.c)
 lockstep_executable(sim
-    SOURCES main.c seeds.c shrink.c world.c clock.c node.c settings.c facts.c levels.c lost.c peers.c relays.c network.c storm.c ${checks}
+    SOURCES main.c seeds.c shrink.c world.c clock.c node.c settings.c facts.c levels.c lost.c peers.c relays.c network.c storm.c
+        clients.c clients_run.c clients_work.c oracle.c oracle_compare.c oracle_state.c oracle_tables.c
+        promises.c promises_reads.c
     LINK lockstep_core lockstep_replica lockstep_client lockstep_fsm lockstep_model_judge lockstep_test_support)
 
 # The sanitizers look at a few runs; the build that is optimized makes many. Both are several processes at a time.

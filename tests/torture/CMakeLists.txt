@@ -1,10 +1,6 @@
 # Real processes under faults: the load and the judge are programs, the nemesis is tests/torture/run. See README.md here.
-foreach(part load judge)
-    if(EXISTS "${CMAKE_CURRENT_SOURCE_DIR}/${part}/CMakeLists.txt")
-        add_subdirectory(${part})
-    endif()
-    file(GLOB ignored CONFIGURE_DEPENDS "${CMAKE_CURRENT_SOURCE_DIR}/${part}/CMakeLists.txt")
-endforeach()
+add_subdirectory(load)
+add_subdirectory(judge)
 
 # Preloaded into nodes and clients, also into those with the sanitizers: so they are built without them, and their names
 # are seen.

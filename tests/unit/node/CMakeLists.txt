@@ -1,8 +1,6 @@
 # The node's unit tests. core.cmake has those of the core; the others are about the shell around it. test_lockstepd
 # starts real daemons.
-if(EXISTS "${CMAKE_CURRENT_SOURCE_DIR}/core.cmake")
-    include(core.cmake)
-endif()
+include(core.cmake)
 
 lockstep_test(node_logger SOURCES test_logger.c LINK lockstep_node PkgConfig::jansson)
 lockstep_test(node_config SOURCES test_config.c config_harness.c LINK lockstep_node)

@@ -1,8 +1,6 @@
 # Tests of the core (node/core/core.h), driven through a fake replica and a fake shell.
 foreach(part core clock clock_handover proposer formation dispatch reads replace backup admission admission_room admission_state client_rules core_check core_memory core_random)
-    if(EXISTS "${CMAKE_CURRENT_LIST_DIR}/test_${part}.c")
-        lockstep_test(node_${part} SOURCES test_${part}.c test_core_harness.c LINK lockstep_core)
-    endif()
+    lockstep_test(node_${part} SOURCES test_${part}.c test_core_harness.c LINK lockstep_core)
 endforeach()
 
 # It counts allocations: the calls in our static libraries, not those inside libcrypto.
