@@ -19,13 +19,14 @@ lockstep_installation_begin()
 
 # In the order in which the parts may depend on each other.
 lockstep_folders(
-    protocol/text
+    common
+    common/text
+    net/openssl
+    net
     protocol
-    protocol/openssl
     protocol/access
-    protocol/stream
-    client/core
-    client)
+    client/c/core
+    client/c)
 
 if(LOCKSTEP_PROGRAMS)
     lockstep_folders(
@@ -40,9 +41,9 @@ if(LOCKSTEP_PROGRAMS)
         node/core
         node/recovery
         node
-        client/cli
-        client/examples
-        http
+        cli
+        client/c/examples
+        gateway/http
         guards)
 endif()
 
@@ -63,16 +64,16 @@ if(LOCKSTEP_TESTS)
         tests/torture
         tests/mutants
         tests/system
-        tests/limits
-        tests/relay
-        tests/tls
-        tests/ring
-        tests/access
-        tests/http
-        tests/monitoring
+        tests/features/limits
+        tests/features/relay
+        tests/features/tls
+        tests/features/ring
+        tests/features/access
+        tests/features/http
+        tests/features/monitoring
         tests/compat
-        tests/guards
-        tests/examples
+        tests/features/guards
+        tests/features/examples
         tests/install
         tests/packages
         tests/tidy

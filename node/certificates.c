@@ -5,8 +5,8 @@
 #include <stdlib.h>
 #include <time.h>
 
-#include "protocol/assert.h"
-#include "protocol/stream/node_uri.h"
+#include "common/assert.h"
+#include "net/node_uri.h"
 
 enum { RELOAD_MS = 60 * 1000, DAY_S = 24 * 60 * 60, WARNING_S = 14 * DAY_S };
 

@@ -6,10 +6,10 @@
 #ifndef LOCKSTEP_NODE_CERTIFICATES_H
 #define LOCKSTEP_NODE_CERTIFICATES_H
 
+#include "net/stream.h"
 #include "node/base/logger.h"
 #include "node/base/node_exits.h"
 #include "node/settings/config.h"
-#include "protocol/stream/stream.h"
 
 /* NULL stands for tls = off in all functions. */
 struct certificates;

@@ -10,10 +10,10 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include "common/assert.h"
 #include "node/base/address.h"
 #include "node/metrics/metrics.h"
 #include "node/node_internal.h"
-#include "protocol/assert.h"
 
 enum {
     LISTENER_FD = 3,

@@ -18,7 +18,7 @@
 #include <stdlib.h>
 #include <time.h>
 
-#include "protocol/assert.h"
+#include "common/assert.h"
 
 struct loop {
     uv_loop_t *uv;

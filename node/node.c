@@ -13,11 +13,11 @@
 #include <sys/resource.h>
 #include <unistd.h>
 
+#include "common/assert.h"
 #include "node/base/address.h"
 #include "node/base/memory_limit.h"
 #include "node/node_internal.h"
 #include "node/storage/metadata.h"
-#include "protocol/assert.h"
 #include "raft_fsm/levels.h"
 
 #ifndef LOCKSTEP_VERSION

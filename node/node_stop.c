@@ -4,8 +4,8 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "common/assert.h"
 #include "node/node_internal.h"
-#include "protocol/assert.h"
 
 #ifdef LOCKSTEP_HAVE_SYSTEMD
 #include <systemd/sd-daemon.h>

@@ -10,7 +10,7 @@
 #ifndef LOCKSTEP_PROTOCOL_DECODE_H
 #define LOCKSTEP_PROTOCOL_DECODE_H
 
-#include "protocol/buffer.h"
+#include "common/buffer.h"
 #include "protocol/message.h"
 
 struct proto_error {

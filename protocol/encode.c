@@ -11,7 +11,7 @@
 
 #include <string.h>
 
-#include "protocol/assert.h"
+#include "common/assert.h"
 #include "protocol/bodies.h"
 #include "protocol/validate.h"
 

@@ -9,7 +9,7 @@
 #ifndef LOCKSTEP_PROTOCOL_ENCODE_H
 #define LOCKSTEP_PROTOCOL_ENCODE_H
 
-#include "protocol/buffer.h"
+#include "common/buffer.h"
 #include "protocol/message.h"
 
 void proto_encode_request(struct proto_buffer *buffer, uint64_t version, const struct proto_request *request);

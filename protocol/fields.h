@@ -20,7 +20,7 @@
 
 #include <string.h>
 
-#include "protocol/assert.h"
+#include "common/assert.h"
 #include "protocol/cursor.h"
 #include "protocol/decode.h"
 #include "protocol/pack.h"

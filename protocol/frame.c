@@ -5,8 +5,8 @@
 #include <lz4.h>
 #include <string.h>
 
-#include "protocol/assert.h"
-#include "protocol/little_endian.h"
+#include "common/assert.h"
+#include "common/little_endian.h"
 
 enum {
     FLAG_LZ4 = 0x1,

@@ -7,7 +7,7 @@
 #ifndef LOCKSTEP_PROTOCOL_FRAME_H
 #define LOCKSTEP_PROTOCOL_FRAME_H
 
-#include "protocol/buffer.h"
+#include "common/buffer.h"
 #include "protocol/message.h"
 
 enum proto_frame_result {

@@ -12,7 +12,7 @@
 #include <msgpack/pack_define.h>
 #include <msgpack/timestamp.h>
 
-#include "protocol/buffer.h"
+#include "common/buffer.h"
 #include "protocol/message.h"
 
 /* Of a size that is known where it is called, nearly always into room that is there: one store. */

@@ -1,42 +1,40 @@
 # The lock state machine: pure, so neither libuv nor libraft, no clock and no randomness can be reached from here.
 lockstep_library(lockstep_fsm PURE
     SOURCES
-        access_change.c
-        access_image.c
-        admin.c
         answer.c
         apply.c
-        change.c
         command_fields.c
-        crowd.c
-        digest.c
         effects.c
-        ending.c
         entry.c
-        expiry.c
         fsm.c
-        hand_on.c
-        history.c
-        identity.c
-        image.c
-        invariants.c
         levels.c
-        lock.c
-        objects.c
         observer.c
-        pool.c
         query.c
-        quota.c
-        restore.c
-        restore_link.c
-        restore_object.c
-        session.c
         size.c
-        snapshot.c
-        succession.c
-        timer.c
-        tree.c
-        upgrade.c
-        waiter.c
+        rules/access_change.c
+        rules/admin.c
+        rules/ending.c
+        rules/expiry.c
+        rules/hand_on.c
+        rules/lock.c
+        rules/quota.c
+        rules/session.c
+        rules/succession.c
+        rules/upgrade.c
+        rules/waiter.c
+        snapshot/access_image.c
+        snapshot/digest.c
+        snapshot/image.c
+        snapshot/restore.c
+        snapshot/restore_link.c
+        snapshot/restore_object.c
+        snapshot/snapshot.c
+        state/change.c
+        state/crowd.c
+        state/history.c
+        state/identity.c
+        state/invariants.c
+        state/objects.c
+        state/timer.c
     PUBLIC_LINK lockstep_protocol
     PRIVATE_LINK PkgConfig::xxhash PkgConfig::lz4 PkgConfig::msgpack)

@@ -4,9 +4,9 @@
 #ifndef LOCKSTEP_RAFT_FSM_ACCESS_STATE_H
 #define LOCKSTEP_RAFT_FSM_ACCESS_STATE_H
 
+#include "common/tree.h"
 #include "protocol/quotas.h"
 #include "raft_fsm/fsm.h"
-#include "raft_fsm/tree.h"
 
 /* The rules that decide, and those that are only tried. */
 enum fsm_rules_slot { FSM_RULES_APPLIED, FSM_RULES_OBSERVED, FSM_RULES_SLOTS };

@@ -1,7 +1,7 @@
 /* Owns what an answer says: its short form in the state (struct answer) and the reply it stands for. */
 #include <string.h>
 
-#include "raft_fsm/state.h"
+#include "raft_fsm/state/state.h"
 
 static const struct {
     uint8_t number;

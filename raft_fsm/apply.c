@@ -13,7 +13,7 @@
  *       LIMIT_REACHED.
  *   R5  Each command has exactly one effect FSM_REPLY or FSM_QUEUED. */
 #include "raft_fsm/command_fields.h"
-#include "raft_fsm/state.h"
+#include "raft_fsm/state/state.h"
 
 /* ---- one command ---- */
 

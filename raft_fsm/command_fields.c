@@ -5,10 +5,10 @@
 #include <string.h>
 #include <xxhash.h>
 
-#include "protocol/assert.h"
+#include "common/assert.h"
 #include "protocol/pack.h"
-#include "raft_fsm/identity.h"
 #include "raft_fsm/levels.h"
+#include "raft_fsm/state/identity.h"
 
 enum field_type {
     FIELD_NUMBER,   /* uint64_t: min..max */

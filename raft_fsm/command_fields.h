@@ -8,7 +8,7 @@
 #ifndef LOCKSTEP_RAFT_FSM_COMMAND_FIELDS_H
 #define LOCKSTEP_RAFT_FSM_COMMAND_FIELDS_H
 
-#include "protocol/buffer.h"
+#include "common/buffer.h"
 #include "protocol/cursor.h"
 #include "raft_fsm/entry.h"
 

@@ -5,7 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "raft_fsm/state.h"
+#include "raft_fsm/state/state.h"
 
 enum { LIST_CAPACITY_MIN = 64, ARENA_CHUNK_BYTES = 16 * 1024 };
 

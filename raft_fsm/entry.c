@@ -5,13 +5,13 @@
 
 #include <string.h>
 
-#include "protocol/assert.h"
+#include "common/assert.h"
+#include "common/little_endian.h"
 #include "protocol/cursor.h"
 #include "protocol/limits.h"
-#include "protocol/little_endian.h"
 #include "protocol/pack.h"
 #include "raft_fsm/command_fields.h"
-#include "raft_fsm/state.h"
+#include "raft_fsm/state/state.h"
 
 enum {
     OUTER_ELEMENTS = 3, /* of version 1: version, time, count; the commands follow. Version 2 has one more */

@@ -15,7 +15,7 @@
 #ifndef LOCKSTEP_RAFT_FSM_ENTRY_H
 #define LOCKSTEP_RAFT_FSM_ENTRY_H
 
-#include "protocol/buffer.h"
+#include "common/buffer.h"
 #include "protocol/decode.h"
 #include "protocol/message.h"
 

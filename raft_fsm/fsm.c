@@ -3,7 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "raft_fsm/state.h"
+#include "raft_fsm/state/state.h"
 
 void *fsm_reallocate(struct fsm *fsm, void *memory, size_t size_before, size_t size)
 {

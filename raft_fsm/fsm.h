@@ -6,7 +6,7 @@
 #ifndef LOCKSTEP_RAFT_FSM_FSM_H
 #define LOCKSTEP_RAFT_FSM_FSM_H
 
-#include "protocol/buffer.h"
+#include "common/buffer.h"
 #include "protocol/decode.h"
 #include "protocol/message.h"
 #include "raft_fsm/effects.h"

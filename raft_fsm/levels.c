@@ -1,7 +1,7 @@
 /* Owns the limits of each feature level; see levels.h. */
 #include "raft_fsm/levels.h"
 
-#include "protocol/assert.h"
+#include "common/assert.h"
 #include "protocol/limits.h"
 
 #define LEVEL_1                                                 \

@@ -3,7 +3,7 @@
  *   V1  The list from `observed.oldest` has every waiter, in order of `queued_ms`. */
 #include "raft_fsm/observer.h"
 
-#include "raft_fsm/state.h"
+#include "raft_fsm/state/state.h"
 
 void fsm_observe(struct fsm *fsm, const struct fsm_observer *observer, void *ctx)
 {

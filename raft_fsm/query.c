@@ -7,7 +7,7 @@
  *       take many such reads for as many short ones. */
 #include <string.h>
 
-#include "raft_fsm/state.h"
+#include "raft_fsm/state/state.h"
 
 static uint64_t remaining(struct cluster_time as_of, uint64_t deadline_ms)
 {

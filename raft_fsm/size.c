@@ -3,7 +3,7 @@
  *   Z1  `lock_bytes` is the sum over all locks. Every other kind of object has one size and is counted by its pool. */
 #include "raft_fsm/size.h"
 
-#include "raft_fsm/state.h"
+#include "raft_fsm/state/state.h"
 
 static uint64_t pool_size(const struct pool *pool)
 {

@@ -7,7 +7,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "protocol/text/host_port.h"
+#include "common/text/host_port.h"
 
 bool address_parse(const char *text, struct address *ret_address)
 {

@@ -7,7 +7,7 @@
 #include <stdint.h>
 #include <sys/socket.h>
 
-#include "protocol/text/host_port.h"
+#include "common/text/host_port.h"
 
 enum { ADDRESS_HOST_BYTES_MAX = HOST_BYTES_MAX, ADDRESS_TEXT_BYTES_MAX = HOST_PORT_BYTES_MAX };
 

@@ -11,7 +11,7 @@
 #include <time.h>
 #include <unistd.h>
 
-#include "protocol/buffer.h"
+#include "common/buffer.h"
 
 enum { CLOSE_SECONDS = 2, COMPLAIN_MS = 10 * 1000 };
 

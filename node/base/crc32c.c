@@ -1,6 +1,6 @@
 /* CRC-32C: the processor's instruction (several GB/s), or eight tables. Owns nothing but the tables, which are made once. */
+#include "common/little_endian.h"
 #include "node/base/crc32c.h"
-#include "protocol/little_endian.h"
 
 #include <pthread.h>
 #include <stdbool.h>

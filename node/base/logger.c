@@ -12,7 +12,7 @@
 #include <time.h>
 #include <unistd.h>
 
-#include "protocol/assert.h"
+#include "common/assert.h"
 
 /* Kept free for what ends a line: the truncation mark, a brace, a newline. */
 enum { LINE_RESERVE = 32, LAST_LINE_WAIT_MS = 1000 };

@@ -3,7 +3,7 @@
 
 #include <sys/random.h>
 
-#include "protocol/assert.h"
+#include "common/assert.h"
 
 uint64_t random_id(void)
 {

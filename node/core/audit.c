@@ -5,8 +5,8 @@
 #include <openssl/sha.h>
 #include <stdio.h>
 
+#include "common/assert.h"
 #include "node/core/core_state.h"
-#include "protocol/assert.h"
 #include "raft_fsm/observer.h"
 
 /* The fields, and the memory of their texts. */

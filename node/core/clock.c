@@ -1,7 +1,7 @@
 /* The leader's estimate of cluster time: see clock.h for what must hold. */
 #include "node/core/clock.h"
 
-#include "protocol/assert.h"
+#include "common/assert.h"
 
 void cluster_clock_init(struct cluster_clock *clock, unsigned step_ms_max)
 {

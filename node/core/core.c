@@ -6,7 +6,7 @@
 
 #include "node/core/replies.h"
 #include "node/core/core_state.h"
-#include "protocol/assert.h"
+#include "common/assert.h"
 
 enum {
     LEAVE_DRAIN_MS = 500,    /* what is in flight may take so long before leadership is handed over anyway */

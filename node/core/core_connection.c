@@ -4,9 +4,9 @@
 
 #include <stdio.h>
 
-#include "node/core/admission.h"
+#include "common/assert.h"
+#include "node/core/admission/admission.h"
 #include "node/core/core_state.h"
-#include "protocol/assert.h"
 
 void core_connections_init(struct core_connections *connections, uint64_t seed)
 {

@@ -6,11 +6,11 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#include "node/core/caller.h"
+#include "node/core/admission/caller.h"
 #include "node/core/core_table.h"
-#include "node/core/relay.h"
+#include "node/core/relay/relay.h"
 #include "node/core/request.h"
-#include "node/core/scheduler.h"
+#include "node/core/admission/scheduler.h"
 #include "node/base/local_time.h"
 #include "protocol/message.h"
 

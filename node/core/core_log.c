@@ -3,8 +3,8 @@
 
 #include <string.h>
 
+#include "common/assert.h"
 #include "node/core/core_state.h"
-#include "protocol/assert.h"
 
 static const struct {
     const char *event;

@@ -4,10 +4,10 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "common/assert.h"
 #include "node/core/core_state.h"
 #include "node/core/formation.h"
-#include "protocol/assert.h"
-#include "raft_fsm/succession.h"
+#include "raft_fsm/rules/succession.h"
 
 static void fatal(struct core *core, uint64_t index, const char *detail)
 {

@@ -4,7 +4,7 @@
 #ifndef LOCKSTEP_NODE_CORE_CORE_STATE_H
 #define LOCKSTEP_NODE_CORE_CORE_STATE_H
 
-#include "node/core/admission.h"
+#include "node/core/admission/admission.h"
 #include "node/core/audit.h"
 #include "node/core/clock.h"
 #include "node/core/core.h"
@@ -16,7 +16,7 @@
 #include "node/core/pairing.h"
 #include "node/core/proposer.h"
 #include "node/base/rate_window.h"
-#include "node/core/reads.h"
+#include "node/core/queries/reads.h"
 #include "node/core/request.h"
 #include "protocol/decode.h"
 #include "raft_fsm/fsm.h"

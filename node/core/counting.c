@@ -1,8 +1,8 @@
 /* Counts for metrics (counting.h). Decides nothing. */
 #include "node/core/counting.h"
 
+#include "common/assert.h"
 #include "node/core/core_state.h"
-#include "protocol/assert.h"
 #include "raft_fsm/observer.h"
 
 struct metrics *core_metrics(struct core *core)

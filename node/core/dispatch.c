@@ -9,7 +9,7 @@
 
 #include "node/core/replies.h"
 #include "node/core/core_state.h"
-#include "protocol/assert.h"
+#include "common/assert.h"
 
 /* ---- who waits ---- */
 

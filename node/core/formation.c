@@ -5,11 +5,11 @@
 #include <stdarg.h>
 #include <stdio.h>
 
+#include "common/assert.h"
 #include "node/base/random_id.h"
 #include "node/core/core_state.h"
 #include "node/core/token_floor.h"
-#include "protocol/assert.h"
-#include "raft_fsm/succession.h"
+#include "raft_fsm/rules/succession.h"
 
 enum {
     PATIENCE_MS = 5000, /* for members whose level is not known yet; then they count as equal to this node */

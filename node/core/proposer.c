@@ -4,8 +4,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/assert.h"
 #include "node/core/core_state.h"
-#include "protocol/assert.h"
 #include "raft_fsm/entry.h"
 
 enum { COMMAND_OVERHEAD_BYTES = 32 }; /* what an entry needs for a command besides its fields, about */

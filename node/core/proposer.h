@@ -30,7 +30,7 @@
 
 #include "node/core/request.h"
 #include "node/base/local_time.h"
-#include "protocol/buffer.h"
+#include "common/buffer.h"
 #include "protocol/message.h"
 #include "raft_fsm/entry.h"
 

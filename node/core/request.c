@@ -6,7 +6,7 @@
 
 #include "node/core/replies.h"
 #include "node/core/core_state.h"
-#include "protocol/assert.h"
+#include "common/assert.h"
 
 /* clang-format off */
 static const char moves[][7] = {

@@ -26,9 +26,9 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+#include "common/pool.h"
 #include "node/core/core_table.h"
 #include "protocol/message.h"
-#include "raft_fsm/pool.h"
 
 struct core;
 struct core_connection;

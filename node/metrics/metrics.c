@@ -3,7 +3,7 @@
 
 #include <string.h>
 
-#include "protocol/assert.h"
+#include "common/assert.h"
 
 #define BOUNDS(...) sizeof((uint64_t[]){__VA_ARGS__}) / sizeof(uint64_t), {__VA_ARGS__}
 

@@ -8,8 +8,8 @@
 #ifndef LOCKSTEP_NODE_METRICS_METRICS_H
 #define LOCKSTEP_NODE_METRICS_METRICS_H
 
+#include "common/buffer.h"
 #include "node/metrics/metrics_table.h"
-#include "protocol/buffer.h"
 #include "protocol/message.h"
 
 /* The unit in which a value is kept, and the buckets of a histogram. */

@@ -1,8 +1,8 @@
 /* Writes the metrics in the text format of Prometheus. The work depends on the table alone. */
 #include <string.h>
 
+#include "common/assert.h"
 #include "node/metrics/metrics.h"
-#include "protocol/assert.h"
 
 enum type { TYPE_COUNTER, TYPE_GAUGE, TYPE_HISTOGRAM };
 

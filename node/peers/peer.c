@@ -9,8 +9,8 @@
 #include <string.h>
 #include <sys/socket.h>
 
+#include "net/node_uri.h"
 #include "node/peers/peer_internal.h"
-#include "protocol/stream/node_uri.h"
 
 /* ---- hello ---- */
 

@@ -13,7 +13,7 @@
 #include "node/base/logger_level.h"
 #include "node/peers/link.h"
 #include "node/base/local_time.h"
-#include "protocol/stream/stream.h"
+#include "net/stream.h"
 
 struct peer_options {
     uint64_t cluster_id, node_id;

@@ -4,8 +4,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/little_endian.h"
 #include "node/peers/peer_internal.h"
-#include "protocol/little_endian.h"
 
 /* ---- memory ---- */
 

@@ -36,9 +36,9 @@
 
 #include "node/peers/peer.h"
 
+#include "common/assert.h"
+#include "common/buffer.h"
 #include "node/peers/peer_relay.h"
-#include "protocol/assert.h"
-#include "protocol/buffer.h"
 
 enum {
     PEER_HELLO_BYTES = 6 + 2 + 8 + 8 + 8 + 1,

@@ -13,8 +13,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/little_endian.h"
 #include "node/peers/peer_internal.h"
-#include "protocol/little_endian.h"
 
 static void out_retry(struct peer_out *out);
 

@@ -1,8 +1,8 @@
 /* See peer_relay.h. Both ends are a struct peer_in, which reads the hello and the frames. */
 #include "node/peers/peer_relay.h"
 
+#include "common/little_endian.h"
 #include "node/peers/peer_internal.h"
-#include "protocol/little_endian.h"
 
 static struct peer_in *find(const struct link *seam, uint64_t stream)
 {

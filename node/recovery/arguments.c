@@ -4,10 +4,10 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/assert.h"
 #include "node/recovery/recovery.h"
 #include "node/settings/config_value.h"
-#include "protocol/assert.h"
-#include "raft_fsm/succession.h"
+#include "raft_fsm/rules/succession.h"
 
 static const char usage[] =
     "usage: lockstepd restore FILE --quiet-for TIME [SETTING...]\n"

@@ -6,10 +6,10 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/assert.h"
 #include "node/recovery/new_directory.h"
 #include "node/recovery/state_stream.h"
 #include "node/storage/snapshot_file.h"
-#include "protocol/assert.h"
 
 static struct former_state *create(void)
 {

@@ -11,12 +11,12 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/assert.h"
 #include "node/base/random_id.h"
 #include "node/recovery/state_stream.h"
 #include "node/replica/configuration.h"
 #include "node/storage/folder.h"
 #include "node/storage/snapshot_file.h"
-#include "protocol/assert.h"
 
 static const char *const folders[] = {"log", "snapshot"};
 enum { FOLDERS = sizeof folders / sizeof *folders };

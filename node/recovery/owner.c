@@ -9,7 +9,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "protocol/assert.h"
+#include "common/assert.h"
 
 static bool find_owner(const char *path, struct stat *ret_status)
 {

@@ -9,11 +9,11 @@
 #include <string.h>
 #include <time.h>
 
+#include "common/assert.h"
 #include "node/recovery/owner.h"
 #include "node/recovery/replacement.h"
 #include "node/recovery/report.h"
 #include "node/storage/disk_real.h"
-#include "protocol/assert.h"
 
 struct recovery {
     const struct recovery_options *options;

@@ -9,12 +9,12 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "common/assert.h"
 #include "node/base/random_id.h"
 #include "node/core/token_floor.h"
 #include "node/recovery/new_directory.h"
 #include "node/storage/metadata.h"
-#include "protocol/assert.h"
-#include "raft_fsm/succession.h"
+#include "raft_fsm/rules/succession.h"
 
 static const char under_way[] = "recovery.backup"; /* E2 */
 static const char kept[] = "before-recovery.backup";

@@ -5,7 +5,7 @@
 #include <string.h>
 
 #include "node/settings/config_value.h"
-#include "raft_fsm/succession.h"
+#include "raft_fsm/rules/succession.h"
 
 enum { DURATION_BYTES = 32 };
 

@@ -2,7 +2,7 @@
 #ifndef LOCKSTEP_NODE_RECOVERY_STATE_STREAM_H
 #define LOCKSTEP_NODE_RECOVERY_STATE_STREAM_H
 
-#include "protocol/buffer.h"
+#include "common/buffer.h"
 #include "raft_fsm/fsm.h"
 
 struct state_stream {

@@ -27,7 +27,7 @@
 #include "node/storage/disk.h"
 #include "node/peers/link.h"
 #include "node/base/local_time.h"
-#include "protocol/buffer.h"
+#include "common/buffer.h"
 
 enum {
     REPLICA_MEMBERS_MAX = 15,

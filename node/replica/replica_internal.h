@@ -41,7 +41,7 @@
 #include "node/replica/replica.h"
 #include "node/storage/snapshots.h"
 #include "node/replica/wire.h"
-#include "protocol/assert.h"
+#include "common/assert.h"
 
 enum {
     REPLICA_APPLY_ENTRIES = 1024,          /* one call applies at most that many */

@@ -4,8 +4,8 @@
 
 #include <string.h>
 
+#include "common/assert.h"
 #include "node/peers/link.h"
-#include "protocol/assert.h"
 
 /* Indexes and terms above this are nonsense, and adding a frame's entries to them could overflow. */
 #define WIRE_NUMBER_MAX (UINT64_MAX / 4)

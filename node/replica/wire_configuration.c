@@ -4,8 +4,8 @@
  * or was added. */
 #include <string.h>
 
+#include "common/little_endian.h"
 #include "node/replica/wire.h"
-#include "protocol/little_endian.h"
 
 /* ---- addresses ---- */
 

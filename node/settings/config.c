@@ -7,12 +7,12 @@
 #include <string.h>
 #include <strings.h>
 
+#include "common/assert.h"
+#include "common/text/guess.h"
+#include "common/text/ini.h"
 #include "node/base/address.h"
 #include "node/settings/config_value.h"
-#include "protocol/assert.h"
 #include "protocol/limits.h"
-#include "protocol/text/guess.h"
-#include "protocol/text/ini.h"
 
 struct key_row {
     const char *name;

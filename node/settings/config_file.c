@@ -1,4 +1,4 @@
-/* The settings of a file. protocol/text/ini.h reads the lines; this file knows which settings there are, where each belongs,
+/* The settings of a file. common/text/ini.h reads the lines; this file knows which settings there are, where each belongs,
  * and that only a list of nodes goes on in indented lines. */
 #include "node/settings/config.h"
 
@@ -6,8 +6,8 @@
 #include <string.h>
 #include <strings.h>
 
-#include "protocol/assert.h"
-#include "protocol/text/ini.h"
+#include "common/assert.h"
+#include "common/text/ini.h"
 
 enum { VALUE_BYTES_MAX = 8192 };
 

@@ -6,9 +6,9 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/assert.h"
+#include "common/text/guess.h"
 #include "node/settings/config_value.h"
-#include "protocol/assert.h"
-#include "protocol/text/guess.h"
 
 enum {
     FLAG_KEYS = 0x1000, /* + enum config_key */

@@ -5,10 +5,10 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/text/completion.h"
+#include "common/text/man_page.h"
 #include "node/base/node_exits.h"
 #include "node/settings/config_value.h"
-#include "protocol/text/completion.h"
-#include "protocol/text/man_page.h"
 
 static const char source[] = "lockstep " LOCKSTEP_VERSION;
 

@@ -10,11 +10,11 @@
 
 #include "node/base/address.h"
 #include "node/base/logger.h"
-#include "protocol/assert.h"
-#include "protocol/text/character.h"
+#include "common/assert.h"
+#include "common/text/character.h"
 #include "protocol/access/access_rules.h"
-#include "protocol/text/duration.h"
-#include "protocol/text/host_port.h"
+#include "common/text/duration.h"
+#include "common/text/host_port.h"
 
 struct unit {
     const char *name;

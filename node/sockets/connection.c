@@ -7,8 +7,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/assert.h"
 #include "node/sockets/connection_internal.h"
-#include "protocol/assert.h"
 #include "protocol/encode.h"
 #include "protocol/frame.h"
 

@@ -23,7 +23,7 @@
 #include "node/base/logger.h"
 #include "node/base/local_time.h"
 #include "protocol/message.h"
-#include "protocol/stream/stream_batch.h"
+#include "net/stream_batch.h"
 
 struct connections;
 

@@ -4,8 +4,8 @@
 
 #include <sys/queue.h>
 
+#include "common/buffer.h"
 #include "node/sockets/connection.h"
-#include "protocol/buffer.h"
 
 /* A connection's life. One function, connection_move(), makes the moves.
  *

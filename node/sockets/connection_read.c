@@ -4,10 +4,10 @@
  * unfinished one is copied, and the copy never holds more than that frame. So an idle connection has no input buffer. */
 #include <string.h>
 
+#include "common/assert.h"
+#include "common/little_endian.h"
 #include "node/sockets/connection_internal.h"
-#include "protocol/assert.h"
 #include "protocol/frame.h"
-#include "protocol/little_endian.h"
 
 /* How many bytes are known to be missing of the frame that begins with `in`; at least one. The length was found to be
  * in bounds once its header was there. */

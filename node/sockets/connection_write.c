@@ -3,8 +3,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/assert.h"
 #include "node/sockets/connection_internal.h"
-#include "protocol/assert.h"
 
 /* Account for `size` bytes that are gone, and read on if enough is. */
 static void sent(struct connection *connection, size_t size)

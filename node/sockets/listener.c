@@ -4,8 +4,8 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "common/assert.h"
 #include "node/base/address.h"
-#include "protocol/assert.h"
 
 enum { BACKLOG = 1024 };
 

@@ -14,7 +14,7 @@
 #include <sys/vfs.h>
 #include <unistd.h>
 
-#include "protocol/assert.h"
+#include "common/assert.h"
 
 static int directory_of(struct disk *disk)
 {

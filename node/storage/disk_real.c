@@ -13,7 +13,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "protocol/assert.h"
+#include "common/assert.h"
 
 struct opening {
     struct disk_real *disk;

@@ -12,8 +12,8 @@
 #include <stdlib.h>
 #include <sys/uio.h>
 
+#include "common/assert.h"
 #include "node/storage/disk_internal.h"
-#include "protocol/assert.h"
 
 struct disk_ring {
     struct io_uring uring;

@@ -6,7 +6,7 @@
 #include <signal.h>
 #include <string.h>
 
-#include "protocol/assert.h"
+#include "common/assert.h"
 
 void disk_queue_push(struct disk_queue *queue, struct disk_job *job)
 {

@@ -35,9 +35,9 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "common/assert.h"
+#include "common/little_endian.h"
 #include "node/base/crc32c.h"
-#include "protocol/assert.h"
-#include "protocol/little_endian.h"
 
 static const uint8_t magic[8] = {'L', 'S', 'L', 'O', 'G', 'S', 'E', 'G'};
 

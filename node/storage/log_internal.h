@@ -15,9 +15,9 @@
 #ifndef LOCKSTEP_NODE_STORAGE_LOG_INTERNAL_H
 #define LOCKSTEP_NODE_STORAGE_LOG_INTERNAL_H
 
+#include "common/assert.h"
 #include "node/storage/log.h"
 #include "node/storage/log_format.h"
-#include "protocol/assert.h"
 
 enum {
     LOG_SEGMENT_BYTES_DEFAULT = 16 * 1024 * 1024,

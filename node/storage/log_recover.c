@@ -13,8 +13,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/little_endian.h"
 #include "node/storage/log_internal.h"
-#include "protocol/little_endian.h"
 
 #define LOG_INDEX_MAX (UINT64_MAX / 4) /* of an entry; no count from it overflows */
 #define WHAT_TO_DO                                                                                       \

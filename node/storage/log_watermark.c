@@ -16,9 +16,9 @@
 #include <errno.h>
 #include <string.h>
 
+#include "common/little_endian.h"
 #include "node/base/crc32c.h"
 #include "node/storage/log_internal.h"
-#include "protocol/little_endian.h"
 
 enum { MARK_BYTES = LOG_WATERMARK_BYTES, MARK_SLOT_BYTES = 4096, MARK_VERSION = 1 };
 

@@ -35,10 +35,10 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "common/assert.h"
+#include "common/little_endian.h"
 #include "node/base/crc32c.h"
 #include "node/storage/log_format.h"
-#include "protocol/assert.h"
-#include "protocol/little_endian.h"
 
 enum { COPIES = 2, COPY_BYTES = 512, COPY_VERSION_MAX = 2, KNOWN_AT = 72, FORMATION_AT = 312 };
 

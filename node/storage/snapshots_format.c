@@ -31,9 +31,9 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/little_endian.h"
 #include "node/base/crc32c.h"
 #include "node/storage/snapshots_internal.h"
-#include "protocol/little_endian.h"
 
 static const uint8_t magic[8] = {'L', 'S', 'S', 'N', 'A', 'P', 0, 0};
 

@@ -13,9 +13,9 @@
 
 #include <xxhash.h>
 
+#include "common/assert.h"
+#include "common/buffer.h"
 #include "node/storage/snapshots.h"
-#include "protocol/assert.h"
-#include "protocol/buffer.h"
 
 enum {
     SNAPSHOT_VERSION = 1,

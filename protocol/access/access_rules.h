@@ -6,9 +6,9 @@
 #ifndef LOCKSTEP_PROTOCOL_ACCESS_RULES_H
 #define LOCKSTEP_PROTOCOL_ACCESS_RULES_H
 
+#include "common/text/ini.h"
 #include "protocol/message.h"
 #include "protocol/quotas.h"
-#include "protocol/text/ini.h"
 
 enum { RULES_NAME_BYTES_MAX = 64, RULES_WHY_BYTES = PROTO_DETAIL_BYTES_MAX };
 

@@ -7,7 +7,7 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "protocol/openssl/tls_library.h"
+#include "net/openssl/tls_library.h"
 
 enum { ID_DIGITS = 8, SECRET_DIGITS = 32, TAIL_BYTES = 1 + ID_DIGITS + 1 + SECRET_DIGITS };
 _Static_assert(RULES_NAME_BYTES_MAX + TAIL_BYTES <= PROTO_PASSWORD_BYTES_MAX, "a password fits a hello");

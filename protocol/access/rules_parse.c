@@ -7,10 +7,10 @@
 #include <string.h>
 #include <strings.h>
 
+#include "common/text/duration.h"
+#include "common/text/guess.h"
 #include "protocol/access/access_rules.h"
 #include "protocol/decode.h"
-#include "protocol/text/duration.h"
-#include "protocol/text/guess.h"
 
 /* The settings of a section: the verbs, then these. */
 enum {

@@ -14,7 +14,7 @@ import time
 from concurrent.futures import ThreadPoolExecutor
 
 sys.dont_write_bytecode = True
-sys.path.append(str(pathlib.Path(__file__).resolve().parents[1] / "limits"))
+sys.path.append(str(pathlib.Path(__file__).resolve().parents[1] / "features/limits"))
 # pylint: disable=import-error,wrong-import-position
 import raw_client as raw
 from measure.bystander import Neighbour

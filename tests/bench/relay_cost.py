@@ -16,7 +16,7 @@ import time
 from statistics import median
 
 sys.dont_write_bytecode = True
-sys.path.append(str(pathlib.Path(__file__).resolve().parents[1] / "relay"))
+sys.path.append(str(pathlib.Path(__file__).resolve().parents[1] / "features/relay"))
 # pylint: disable=import-error,wrong-import-position
 from gates import Gate
 from measure.bystander import Neighbour

@@ -107,8 +107,8 @@ def check_links(checker):
 # ---- generated tables ----
 
 def exits_of_lockstep():
-    """The table of client/cli/cli_exits.h, in the order of the numbers."""
-    text = (ROOT / "client" / "cli" / "cli_exits.h").read_text()
+    """The table of cli/cli_exits.h, in the order of the numbers."""
+    text = (ROOT / "cli" / "cli_exits.h").read_text()
     rows = re.findall(r'X\((\w+),\s*(\d+),\s*"([^"]*)"\)', text)
     lines = ["| code | name | what happened |", "| --- | --- | --- |"]
     lines += [f"| {code} | {name} | {what} |" for name, code, what in sorted(rows, key=lambda row: int(row[1]))]
@@ -247,7 +247,7 @@ def compile_example(checker, page, number, code):
         source = pathlib.Path(directory) / "example.c"
         source.write_text(code)
         command = [checker.compiler, "-std=c17", "-D_GNU_SOURCE", "-Wall", "-Wextra", "-Werror", "-fsyntax-only",
-                   f"-I{ROOT}/client/include", str(source)]
+                   f"-I{ROOT}/client/c/include", str(source)]
         result = subprocess.run(command, capture_output=True, text=True, check=False)
         if result.returncode != 0:
             checker.problem(page, number, f"the example does not compile: {result.stderr.strip()}")

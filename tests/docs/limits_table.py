@@ -9,7 +9,7 @@ import subprocess
 import tempfile
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
-HEADERS = ("protocol/limits.h", "client/core/client_internal.h", "node/core/request.h")
+HEADERS = ("protocol/limits.h", "client/c/core/client_internal.h", "node/core/request.h")
 
 INVALID = "`INVALID`"
 RETRIED = "`LIMIT_REACHED`"

@@ -87,7 +87,7 @@ class Pages(unittest.TestCase):
         self.assertEqual(settings, listed - parts["OPTIONS"])
 
     def test_all_variables_of_lockstep(self):
-        files = set((ROOT / "client/cli").glob("*.c")) - {ROOT / "client/cli/manual.c"}
+        files = set((ROOT / "cli").glob("*.c")) - {ROOT / "cli/manual.c"}
         code = "".join(path.read_text() for path in files)
         used = set(re.findall(r'"(LOCKSTEP_[A-Z]+)"', code))
         self.assertIn("LOCKSTEP_HANDLE", used)

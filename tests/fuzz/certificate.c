@@ -5,9 +5,9 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "protocol/assert.h"
-#include "protocol/stream/node_uri.h"
-#include "protocol/stream/tls_internal.h"
+#include "common/assert.h"
+#include "net/node_uri.h"
+#include "net/tls_internal.h"
 #include "tests/fuzz/input.h"
 
 static void check_printable(const char *text)

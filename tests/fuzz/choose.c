@@ -3,7 +3,7 @@
 
 #include <string.h>
 
-#include "protocol/assert.h"
+#include "common/assert.h"
 
 static struct proto_bytes text(const char *string)
 {

@@ -9,7 +9,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "protocol/assert.h"
+#include "common/assert.h"
 #include "protocol/encode.h"
 #include "protocol/frame.h"
 #include "tests/fuzz/choose.h"

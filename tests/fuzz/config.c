@@ -11,8 +11,8 @@
 #include <sys/mman.h>
 #include <unistd.h>
 
+#include "common/assert.h"
 #include "node/settings/config.h"
-#include "protocol/assert.h"
 #include "tests/fuzz/input.h"
 
 enum { LINES_MAX = 64, LINE_BYTES_MAX = 2048, VALUE_BYTES_MAX = 16384 };

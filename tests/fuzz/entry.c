@@ -8,13 +8,13 @@
  *   E5  What the writer wrote the reader reads, and gives the same bytes when written again. */
 #include <string.h>
 
-#include "protocol/assert.h"
+#include "common/assert.h"
 #include "raft_fsm/fsm.h"
 #include "tests/fuzz/choose.h"
 
 enum { STEPS_MAX = 512, SNAPSHOT_SLICE_BYTES = 64 };
 
-/* The greatest that an entry may carry (raft_fsm/state.h). */
+/* The greatest that an entry may carry (raft_fsm/state/state.h). */
 #define TIME_MS_MAX (UINT64_MAX >> 2)
 
 struct world {

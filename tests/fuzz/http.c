@@ -12,9 +12,9 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "http/http_server.h"
-#include "http/upstream.h"
-#include "protocol/assert.h"
+#include "common/assert.h"
+#include "gateway/http/http_server.h"
+#include "gateway/http/upstream.h"
 #include "protocol/decode.h"
 #include "protocol/encode.h"
 #include "protocol/frame.h"

@@ -12,11 +12,11 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "protocol/assert.h"
+#include "common/assert.h"
+#include "common/little_endian.h"
 #include "protocol/decode.h"
 #include "protocol/encode.h"
 #include "protocol/frame.h"
-#include "protocol/little_endian.h"
 #include "tests/fuzz/input.h"
 
 enum { PREFIXES_MAX = 48, RAW_BYTES_MAX = 4 * PROTO_FRAME_BODY_BYTES_MAX };

@@ -11,7 +11,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "protocol/assert.h"
+#include "common/assert.h"
 #include "tests/fuzz/choose.h"
 #include "tests/unit/node/test_core_harness.h"
 

@@ -9,11 +9,11 @@
 #include <string.h>
 #include <xxhash.h>
 
-#include "protocol/assert.h"
+#include "common/assert.h"
+#include "common/little_endian.h"
 #include "protocol/cursor.h"
-#include "protocol/little_endian.h"
 #include "raft_fsm/fsm.h"
-#include "raft_fsm/snapshot.h"
+#include "raft_fsm/snapshot/snapshot.h"
 #include "tests/fuzz/input.h"
 
 enum {
@@ -179,7 +179,7 @@ static void check_goes_on(struct fsm *fsm)
         struct fsm_entry_writer writer;
         struct proto_error error = {0};
         if (time_ms > UINT64_MAX >> 2) {
-            break; /* no entry has such a time (raft_fsm/state.h) */
+            break; /* no entry has such a time (raft_fsm/state/state.h) */
         }
         proto_buffer_clear(&entry);
         fsm_entry_begin(&writer, &entry, (struct cluster_time){time_ms});

@@ -2,9 +2,9 @@
  * must accept as a table; what it rejects gets a message that is text. */
 #include <string.h>
 
+#include "common/assert.h"
 #include "protocol/access/password.h"
-#include "protocol/assert.h"
-#include "raft_fsm/identity.h"
+#include "raft_fsm/state/identity.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

@@ -12,13 +12,13 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "common/assert.h"
+#include "common/little_endian.h"
 #include "node/base/crc32c.h"
 #include "node/storage/log.h"
 #include "node/storage/log_format.h"
 #include "node/storage/metadata.h"
 #include "node/storage/snapshots_internal.h"
-#include "protocol/assert.h"
-#include "protocol/little_endian.h"
 #include "tests/fuzz/input.h"
 #include "tests/unit/replica/fake_disk.h"
 

@@ -7,9 +7,9 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/assert.h"
+#include "common/buffer.h"
 #include "node/replica/wire.h"
-#include "protocol/assert.h"
-#include "protocol/buffer.h"
 #include "tests/fuzz/input.h"
 
 enum form { FRAME, CONFIGURATION, APPEND_OF_CONFIGURATION, FORMS };

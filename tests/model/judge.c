@@ -8,7 +8,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "protocol/assert.h"
+#include "common/assert.h"
 
 struct judge *judge_create(void)
 {

@@ -4,7 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "protocol/assert.h"
+#include "common/assert.h"
 
 unsigned j_key(struct judge *judge, struct proto_bytes key)
 {

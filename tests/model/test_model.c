@@ -7,7 +7,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "protocol/assert.h"
+#include "common/assert.h"
 #include "raft_fsm/fsm.h"
 #include "tests/model/judge.h"
 

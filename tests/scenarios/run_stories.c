@@ -9,7 +9,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "protocol/assert.h"
+#include "common/assert.h"
 #include "raft_fsm/fsm.h"
 #include "tests/scenarios/render.h"
 #include "tests/scenarios/story.h"

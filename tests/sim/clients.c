@@ -12,7 +12,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "protocol/assert.h"
+#include "common/assert.h"
 
 typedef unsigned long long ull;
 

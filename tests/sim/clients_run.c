@@ -4,7 +4,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "protocol/assert.h"
+#include "common/assert.h"
 #include "tests/sim/clients.h"
 
 enum {

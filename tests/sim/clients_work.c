@@ -3,7 +3,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "protocol/assert.h"
+#include "common/assert.h"
 #include "tests/sim/clients.h"
 
 enum {

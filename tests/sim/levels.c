@@ -6,7 +6,7 @@
  * again, as an operator finds out in the log. */
 #include "node/core/core_state.h"
 #include "protocol/encode.h"
-#include "protocol/assert.h"
+#include "common/assert.h"
 #include "protocol/limits.h"
 #include "raft_fsm/levels.h"
 #include "tests/sim/engine.h"

@@ -1,5 +1,5 @@
 /* A node loses its data directory for good, and an administrator replaces it: he asks the leader until it is done. */
-#include "protocol/assert.h"
+#include "common/assert.h"
 #include "tests/sim/engine.h"
 
 enum { ASK_US = 100 * 1000 };

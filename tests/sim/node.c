@@ -4,8 +4,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/assert.h"
 #include "node/core/core_state.h"
-#include "protocol/assert.h"
 #include "tests/sim/engine.h"
 
 enum {

@@ -7,7 +7,7 @@
  *   rule waiter            a wait leaves the queue only with an answer
  *   rule session-end       nothing of an ended session is held or waits
  *   rule cluster-time      cluster time goes no faster than the fastest clock since any request was sent */
-#include "protocol/assert.h"
+#include "common/assert.h"
 #include "tests/sim/oracle.h"
 
 enum { MILLION = 1000000 };

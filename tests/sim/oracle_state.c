@@ -7,7 +7,7 @@
  *   rule waiter        who stops waiting has waited
  *   rule lease         a session or a grant of its own lease ends when it was given up, taken away, or when its time has
  *                      passed by the fastest clock there is since its last renewal was sent; never without a cause */
-#include "protocol/assert.h"
+#include "common/assert.h"
 #include "tests/sim/oracle.h"
 
 typedef unsigned long long ull;

@@ -2,7 +2,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "protocol/assert.h"
+#include "common/assert.h"
 #include "tests/sim/oracle.h"
 
 enum { REQUESTS_CAPACITY_MIN = 4096, QUEUE_CAPACITY_MIN = 16 };

@@ -2,8 +2,8 @@
  * but with the whole stream, as with TCP. */
 #include <stdlib.h>
 
+#include "common/assert.h"
 #include "node/replica/wire.h"
-#include "protocol/assert.h"
 #include "tests/sim/engine.h"
 
 enum {

@@ -11,9 +11,9 @@
 
 #include <string.h>
 
-#include "protocol/assert.h"
+#include "common/assert.h"
+#include "common/little_endian.h"
 #include "protocol/frame.h"
-#include "protocol/little_endian.h"
 #include "tests/sim/promises.h"
 
 typedef unsigned long long ull;

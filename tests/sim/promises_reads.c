@@ -4,7 +4,7 @@
 
 #include <string.h>
 
-#include "protocol/assert.h"
+#include "common/assert.h"
 
 typedef unsigned long long ull;
 

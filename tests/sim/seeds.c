@@ -8,7 +8,7 @@
 #include <time.h>
 #include <unistd.h>
 
-#include "protocol/assert.h"
+#include "common/assert.h"
 #include "tests/sim/command.h"
 
 enum { FAILURES_MAX = 25 };

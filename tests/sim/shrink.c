@@ -6,7 +6,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#include "protocol/assert.h"
+#include "common/assert.h"
 #include "tests/sim/command.h"
 
 enum { PLANT_SEEDS_MAX = 400 };

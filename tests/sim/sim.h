@@ -31,7 +31,7 @@
 
 #include "node/core/core.h"
 #include "node/replica/replica.h"
-#include "client/core/client_core.h"
+#include "client/c/core/client_core.h"
 #include "tests/support/random.h"
 #include "tests/support/simulated_disk.h"
 #include "tests/support/simulated_frames.h"

@@ -2,7 +2,7 @@
  * they were. Each seed leaves out some kinds altogether: a storm of everything hides what a storm of two things shows. */
 #include <stdlib.h>
 
-#include "protocol/assert.h"
+#include "common/assert.h"
 #include "tests/sim/engine.h"
 
 enum {

@@ -6,7 +6,7 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "protocol/assert.h"
+#include "common/assert.h"
 #include "raft_fsm/fsm.h"
 #include "tests/sim/engine.h"
 

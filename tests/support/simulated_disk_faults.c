@@ -6,7 +6,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "protocol/assert.h"
+#include "common/assert.h"
 
 /* The survivor of an inode: its durable bytes, and some sectors of some of the unsynced writes. */
 static struct inode *inode_after_crash(struct simulated_disk *disk, const struct inode *inode)

@@ -4,7 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "protocol/assert.h"
+#include "common/assert.h"
 
 enum { QUEUE_BYTES_MAX = 8 * 1024 * 1024 };
 

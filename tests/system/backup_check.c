@@ -9,8 +9,8 @@
 #include <string.h>
 #include <sys/random.h>
 
+#include "common/little_endian.h"
 #include "protocol/decode.h"
-#include "protocol/little_endian.h"
 #include "raft_fsm/fsm.h"
 
 /* node/storage/snapshots_format.c */

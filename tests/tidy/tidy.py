@@ -152,30 +152,50 @@ def sleeping_script(source):
 
 INCLUDE = r'^\s*#\s*include\s*([<"][^>"]*[>"])'
 
-# For each part, the folders whose headers it may include; tests may include any.
+# For each part, the headers that it may include; tests may include any. The first part that holds a
+# file counts. "a/" is the folder with its subfolders, "a/*" the folder without them.
+COMMON = ("common/*",)
+NODE = ("common/", "protocol/")
+C_CORE = ("common/", "protocol/", "client/c/core/", "client/c/include/lockstep.h")
+C_IO = (*C_CORE, "net/", "client/c/io/", "lockstep.h")
+GATEWAY = ("common/", "protocol/", "net/", "client/c/", "lockstep.h", "gateway/shared/")
 ARROWS = {
-    "protocol": ("protocol/",),
-    "raft_fsm": ("protocol/", "raft_fsm/"),
-    "node/base": ("protocol/", "node/base/"),
-    "node/metrics": ("protocol/", "node/metrics/"),
-    "node/storage": ("protocol/", "node/base/", "node/storage/"),
-    "node/sockets": ("protocol/", "node/base/", "node/sockets/"),
-    "node/peers": ("protocol/", "node/base/", "node/sockets/", "node/peers/"),
-    "node/replica": ("protocol/", "raft_fsm/", "node/base/", "node/storage/", "node/peers/", "node/replica/"),
-    "node/settings": ("protocol/", "node/base/", "node/replica/replica.h", "node/settings/"),
-    "node/core": ("protocol/", "raft_fsm/", "node/base/", "node/replica/replica.h", "node/metrics/", "node/core/"),
-    "node": ("protocol/", "raft_fsm/", "node/"),
-    "http": ("protocol/", "http/"),
-    "client/core": ("protocol/", "client/core/", "client/include/lockstep.h"),
-    "client/cli": ("client/cli/", "client/core/endpoints.h", "protocol/text/", "protocol/access/", "protocol/decode.h",
-                   "protocol/openssl/", "lockstep.h"),
-    "client": ("protocol/", "client/", "lockstep.h"),
+    "common/text": ("common/",),
+    "common": COMMON,
+    "net": (*COMMON, "net/"),
+    "protocol/access": ("common/", "protocol/", "net/openssl/"),
+    "protocol": (*COMMON, "protocol/*"),
+    "raft_fsm": (*COMMON, "protocol/*", "raft_fsm/"),
+    "node/base": (*NODE, "net/", "node/base/"),
+    "node/metrics": (*NODE, "node/metrics/"),
+    "node/storage": (*NODE, "node/base/", "node/storage/"),
+    "node/sockets": (*NODE, "net/", "node/base/", "node/sockets/"),
+    "node/peers": (*NODE, "net/", "node/base/", "node/sockets/", "node/peers/"),
+    "node/replica": (*NODE, "node/base/", "node/storage/", "node/peers/", "node/replica/"),
+    "node/settings": (*NODE, "net/", "node/base/", "node/replica/replica.h", "node/settings/"),
+    "node/core": (*NODE, "raft_fsm/", "node/base/", "node/replica/replica.h", "node/metrics/",
+                  "node/core/"),
+    "node": (*NODE, "net/", "raft_fsm/", "node/"),
+    "client/c/include": (),
+    "client/c/core": C_CORE,
+    "client/c/io": C_IO,
+    "client/c/api": (*C_IO, "client/c/api/"),
+    "client": ("lockstep.h",),
+    "cli": ("cli/", "lockstep.h", "common/text/", "protocol/access/", "net/openssl/",
+            "client/c/core/endpoints.h", "protocol/decode.h"),
+    "gateway/http": (*GATEWAY, "gateway/http/"),
+    "gateway": GATEWAY,
 }
 RAFT_FOLDERS = ("node/replica/", "tests/")
 
 
 def part_of(path):
     return next((part for part in ARROWS if path.startswith(part + "/")), None)
+
+
+def is_allowed(part, header):
+    return any(os.path.dirname(header) == arrow[:-2] if arrow.endswith("/*") else header.startswith(arrow)
+               for arrow in ARROWS[part])
 
 
 @rule
@@ -186,16 +206,18 @@ def forbidden_include(source):
     part = part_of(source.path)
     for number, match in matches(source, source.code, INCLUDE):
         name = match.group(1)[1:-1]
-        quoted = match.group(1).startswith('"')
+        is_ours = match.group(1).startswith('"') or name.startswith(tuple(f"{top}/" for top in ARROWS if top != "net"))
         if ".." in name.split("/"):
             yield Violation(number, "include", f"{name}: includes are written from the repository's root")
         elif re.match(r"raft(\.h$|/)", name) and not source.path.startswith(RAFT_FOLDERS):
             yield Violation(number, "include", f"<{name}> is included only in node/replica/")
-        elif part and quoted and not name.startswith(ARROWS[part]):
+        elif part and is_ours and not is_allowed(part, name):
             yield Violation(number, "include", f"{part}/ does not include {name}")
 
 
-# What the two pure parts do not name, so that they can not have it.
+# The state machine, and the containers that it is built on.
+PURE_SOURCES = ("raft_fsm/", "common/pool.", "common/tree.")
+# What they do not name, so that they can not have it.
 PURE_HEADERS = {
     "time.h", "sys/time.h", "sys/timerfd.h", "sys/random.h", "stdio.h", "uv.h", "raft.h", "unistd.h", "fcntl.h",
     "pthread.h", "threads.h", "signal.h", "syslog.h", "sys/socket.h", "sys/stat.h", "netinet/in.h", "locale.h",
@@ -210,7 +232,7 @@ PURE_NAMES = (
 @rule
 def impure_state_machine(source):
     """raft_fsm/ names no clock, no randomness, no stdio, no libuv, no libraft, and keeps no global state."""
-    if not source.is_c or not source.path.startswith("raft_fsm/"):
+    if not source.is_c or not source.path.startswith(PURE_SOURCES):
         return
     for number, match in matches(source, source.code, INCLUDE):
         if match.group(1)[1:-1] in PURE_HEADERS:
@@ -301,7 +323,7 @@ def repeated_file_name(sources):
     """The name of a C file stands for one file, tests and examples aside."""
     first = {}
     for source in sources:
-        if source.is_c and not source.path.startswith(("tests/", "client/examples/")):
+        if source.is_c and not source.path.startswith(("tests/", "client/c/examples/")):
             other = first.setdefault(os.path.basename(source.path), source.path)
             if other != source.path:
                 yield source, Violation(1, "name", f"there is {other} already; choose another name")

@@ -1,4 +1,4 @@
-# A stranger's project: the examples of client/examples, built against an installed Lockstep.
+# A stranger's project: the examples of client/c/examples, built against an installed Lockstep.
 cmake_minimum_required(VERSION 3.25)
 project(consumer LANGUAGES C)
 

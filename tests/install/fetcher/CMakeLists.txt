@@ -13,7 +13,7 @@ FetchContent_Declare(lockstep GIT_REPOSITORY "${LOCKSTEP_REPOSITORY}" GIT_TAG ma
 FetchContent_MakeAvailable(lockstep)
 
 foreach(library lockstep lockstep_static)
-    add_executable(with_${library} "${lockstep_SOURCE_DIR}/client/examples/blocking.c")
+    add_executable(with_${library} "${lockstep_SOURCE_DIR}/client/c/examples/blocking.c")
     target_link_libraries(with_${library} PRIVATE Lockstep::${library})
 endforeach()
 install(TARGETS with_lockstep_static)

@@ -19,7 +19,7 @@ RETRY_S = 0.3
 STAY_S = 3.0  # at most, until a change is taken back
 COMPLETE_S = 90
 WAITING_MAX = 1
-# Not found, unknown outcome, rejected, unreachable: client/cli/cli_exits.h.
+# Not found, unknown outcome, rejected, unreachable: cli/cli_exits.h.
 EXPECTED_EXITS = (117, 118, 119, 122)
 # What a repeated command says if the one before has made the change without hearing of it.
 DONE_BEFORE = ("has a member with this node-id", "is not a member", "has no member",

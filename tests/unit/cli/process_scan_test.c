@@ -12,7 +12,7 @@
 
 #include <cmocka.h>
 
-#include "client/cli/process_scan.h"
+#include "cli/lock/process_scan.h"
 
 #define BEHIND_GROUP "21 0 -1 4194304 90 0 0 0 1 2 0 0 20 0"
 

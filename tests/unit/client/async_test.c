@@ -9,7 +9,7 @@
 #include <cmocka.h>
 #include <uv.h>
 
-#include "client/include/lockstep.h"
+#include "client/c/include/lockstep.h"
 #include "tests/unit/client/fake_node.h"
 
 static struct fake_node *node;

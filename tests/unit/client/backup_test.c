@@ -6,7 +6,7 @@
 
 #include <cmocka.h>
 
-#include "client/include/lockstep.h"
+#include "client/c/include/lockstep.h"
 #include "tests/unit/client/fake_node.h"
 
 enum { BYTES = 10 * FAKE_NODE_PIECE_BYTES + 5, FORMATION = 5 };

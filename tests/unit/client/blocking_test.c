@@ -10,7 +10,7 @@
 
 #include <cmocka.h>
 
-#include "client/include/lockstep.h"
+#include "client/c/include/lockstep.h"
 #include "tests/unit/client/fake_node.h"
 
 static struct fake_node *node;

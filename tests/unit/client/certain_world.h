@@ -3,8 +3,8 @@
 #ifndef LOCKSTEP_TESTS_CLIENT_CERTAIN_WORLD_H
 #define LOCKSTEP_TESTS_CLIENT_CERTAIN_WORLD_H
 
-#include "client/core/client_core.h"
-#include "protocol/buffer.h"
+#include "client/c/core/client_core.h"
+#include "common/buffer.h"
 #include "raft_fsm/fsm.h"
 
 enum {

@@ -15,7 +15,7 @@
 
 #include <cmocka.h>
 
-#include "client/include/lockstep.h"
+#include "client/c/include/lockstep.h"
 #include "tests/unit/client/fake_node.h"
 
 #if defined(__SANITIZE_ADDRESS__) || defined(__SANITIZE_THREAD__)

@@ -5,7 +5,7 @@
 
 #include <cmocka.h>
 
-#include "client/core/client_internal.h"
+#include "client/c/core/client_internal.h"
 #include "tests/unit/client/world_fixture.h"
 
 enum { CALLS = 3000, LOOKS_PER_CALL_MAX = 10 };

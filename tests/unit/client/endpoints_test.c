@@ -13,8 +13,8 @@
 
 #include <cmocka.h>
 
-#include "client/core/endpoints.h"
-#include "client/include/lockstep.h"
+#include "client/c/core/endpoints.h"
+#include "client/c/include/lockstep.h"
 
 enum { PATH_BYTES = 512 };
 

@@ -13,7 +13,7 @@
 #include <time.h>
 #include <unistd.h>
 
-#include "protocol/assert.h"
+#include "common/assert.h"
 #include "protocol/encode.h"
 #include "protocol/frame.h"
 #include "raft_fsm/fsm.h"

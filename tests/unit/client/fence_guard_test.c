@@ -7,7 +7,7 @@
 
 #include <cmocka.h>
 
-#include "client/include/lockstep.h"
+#include "client/c/include/lockstep.h"
 
 static void a_former_holder_is_rejected_as_soon_as_the_next_one_has_called_the_guard(void **state)
 {

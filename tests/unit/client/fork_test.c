@@ -14,7 +14,7 @@
 #include <cmocka.h>
 #include <uv.h>
 
-#include "client/include/lockstep.h"
+#include "client/c/include/lockstep.h"
 #include "tests/unit/client/fake_node.h"
 
 enum { HANG_SECONDS = 30 }; /* then SIGALRM ends the child */

@@ -9,7 +9,7 @@
 
 #include <cmocka.h>
 
-#include "client/include/lockstep.h"
+#include "client/c/include/lockstep.h"
 #include "tests/unit/client/fake_node.h"
 
 enum { NODES = 3, ATTEMPTS = 30, HANG_SECONDS = 60 };

@@ -6,8 +6,8 @@
 
 #include <cmocka.h>
 
-#include "client/core/backoff.h"
-#include "client/core/lease.h"
+#include "client/c/core/backoff.h"
+#include "client/c/core/lease.h"
 
 static uint64_t seed = 1;
 

@@ -6,8 +6,8 @@
 
 #include <cmocka.h>
 
-#include "client/include/lockstep.h"
-#include "client/core/options.h"
+#include "client/c/include/lockstep.h"
+#include "client/c/core/options.h"
 
 static struct lockstep_options options;
 

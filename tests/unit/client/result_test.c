@@ -6,7 +6,7 @@
 
 #include <cmocka.h>
 
-#include "client/core/result.h"
+#include "client/c/core/result.h"
 #include "protocol/status.h"
 
 static const enum proto_status statuses[] = {

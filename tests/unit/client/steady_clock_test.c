@@ -8,7 +8,7 @@
 
 #include <cmocka.h>
 
-#include "client/steady_clock.h"
+#include "client/c/io/steady_clock.h"
 
 #define MS UINT64_C(1000000)
 #define S  (1000 * MS)

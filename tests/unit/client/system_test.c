@@ -11,7 +11,7 @@
 #include <cmocka.h>
 #include <uv.h>
 
-#include "client/include/lockstep.h"
+#include "client/c/include/lockstep.h"
 
 static bool no_more_watches; /* as beyond fs.epoll.max_user_watches */
 

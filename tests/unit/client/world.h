@@ -3,8 +3,8 @@
 #ifndef LOCKSTEP_TESTS_CLIENT_WORLD_H
 #define LOCKSTEP_TESTS_CLIENT_WORLD_H
 
-#include "client/core/client_core.h"
-#include "protocol/buffer.h"
+#include "client/c/core/client_core.h"
+#include "common/buffer.h"
 #include "protocol/decode.h"
 
 enum { WORLD_REQUESTS_MAX = 4096, WORLD_LOSSES_MAX = 64, WORLD_GREETINGS_MAX = 64 };

@@ -10,7 +10,7 @@
 
 #include <sys/types.h>
 
-#include "protocol/buffer.h"
+#include "common/buffer.h"
 #include "protocol/decode.h"
 #include "protocol/message.h"
 

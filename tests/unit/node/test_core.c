@@ -3,7 +3,7 @@
 #include <string.h>
 
 #include "raft_fsm/entry.h"
-#include "raft_fsm/succession.h"
+#include "raft_fsm/rules/succession.h"
 #include "test_core_harness.h"
 
 /* ---- core C2 ---- */

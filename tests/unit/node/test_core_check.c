@@ -1,6 +1,6 @@
 /* When the core checks the invariants of the whole state, and what a broken one does: core_check V1 and V2. The state
  * is broken by hand: a lock that counts as granted and is not there. */
-#include "raft_fsm/state.h"
+#include "raft_fsm/state/state.h"
 #include "test_core_harness.h"
 
 enum { SAMPLE_ENTRIES_MIN = 1024, SAMPLE_BYTES_PER_ENTRY = 64, LARGE_BYTES = 64 * 1024 * 1024 };

@@ -3,7 +3,7 @@
 
 #include "node/recovery/new_directory.h"
 #include "node/recovery/replacement.h"
-#include "raft_fsm/succession.h"
+#include "raft_fsm/rules/succession.h"
 #include "tests/support/simulated_disk.h"
 
 enum { CLUSTER_ID = 7, FORMATION_ID = 77 };

@@ -1,5 +1,5 @@
 /* What manual pages make of text: roff prints it as it was written. */
-#include "protocol/text/man_page.h"
+#include "common/text/man_page.h"
 
 #include <setjmp.h>
 #include <stdarg.h>

@@ -11,7 +11,7 @@
 
 #include <cmocka.h>
 
-#include "protocol/buffer.h"
+#include "common/buffer.h"
 #include "protocol/decode.h"
 #include "protocol/encode.h"
 #include "protocol/message.h"

@@ -7,10 +7,10 @@
 
 #include <cmocka.h>
 
-#include "protocol/text/character.h"
-#include "protocol/text/duration.h"
-#include "protocol/text/guess.h"
-#include "protocol/text/host_port.h"
+#include "common/text/character.h"
+#include "common/text/duration.h"
+#include "common/text/guess.h"
+#include "common/text/host_port.h"
 
 static void durations_saturate(void **state)
 {

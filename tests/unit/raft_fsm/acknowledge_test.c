@@ -1,7 +1,7 @@
 /* What a session acknowledges above its floor, at level 2: history W2 and W6. */
 #include "fixture.h"
 
-#include "raft_fsm/state.h"
+#include "raft_fsm/state/state.h"
 
 #define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, fixture_tear_down)
 

@@ -1,7 +1,7 @@
 /* Finding one grant among many of one lock and one session: crowd B1 .. B4. */
 #include "fixture.h"
 
-#include "raft_fsm/state.h"
+#include "raft_fsm/state/state.h"
 
 static uint64_t seed = 1;
 

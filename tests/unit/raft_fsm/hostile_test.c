@@ -6,8 +6,8 @@
 #include <stdlib.h>
 #include <xxhash.h>
 
-#include "raft_fsm/snapshot.h"
-#include "protocol/little_endian.h"
+#include "raft_fsm/snapshot/snapshot.h"
+#include "common/little_endian.h"
 
 static uint64_t seed = 1;
 

@@ -3,7 +3,7 @@
 
 #include <stdio.h>
 
-#include "raft_fsm/state.h"
+#include "raft_fsm/state/state.h"
 
 static void a_lock_is_granted_in_order_of_arrival(void **state)
 {

@@ -3,8 +3,8 @@
 
 #include <stdlib.h>
 
-#include "raft_fsm/pool.h"
-#include "raft_fsm/tree.h"
+#include "common/pool.h"
+#include "common/tree.h"
 
 static uint64_t seed = 1;
 

@@ -3,7 +3,7 @@
 
 #include <stdio.h>
 
-#include "raft_fsm/succession.h"
+#include "raft_fsm/rules/succession.h"
 
 enum { QUIET_MS = 20000 };
 

@@ -1,4 +1,4 @@
-# A follower's and a leader's core in virtual time. tests/relay has real nodes.
+# A follower's and a leader's core in virtual time. tests/features/relay has real nodes.
 lockstep_library(relay_fixture
     SOURCES relay_fixture.c ../node/test_core_harness.c
     PUBLIC_LINK lockstep_core PkgConfig::cmocka

@@ -3,8 +3,8 @@
 
 #include <stdlib.h>
 
-#include "protocol/assert.h"
-#include "protocol/little_endian.h"
+#include "common/assert.h"
+#include "common/little_endian.h"
 
 static uint64_t to_connect(void *ctx, uint64_t node_id)
 {

@@ -6,7 +6,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "protocol/assert.h"
+#include "common/assert.h"
 
 enum { SPIN_MAX = 200000, REPLACE_MS = 100, NOTICE_MS = 2000 };
 

@@ -8,8 +8,8 @@
 #define XXH_INLINE_ALL
 #include <xxhash.h>
 
-#include "protocol/assert.h"
-#include "protocol/buffer.h"
+#include "common/assert.h"
+#include "common/buffer.h"
 
 _Noreturn void cluster_violation(const struct cluster *cluster, const struct cluster_node *node, const char *what)
 {

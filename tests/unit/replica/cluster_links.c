@@ -7,7 +7,7 @@
 
 #include "node/replica/wire.h"
 
-#include "protocol/assert.h"
+#include "common/assert.h"
 
 static struct cluster_node *node_of(struct link *link)
 {

@@ -3,8 +3,8 @@
 #ifndef LOCKSTEP_TESTS_FAKE_DISK_INTERNAL_H
 #define LOCKSTEP_TESTS_FAKE_DISK_INTERNAL_H
 
+#include "common/assert.h"
 #include "fake_disk.h"
-#include "protocol/assert.h"
 #include "tests/support/random.h"
 
 enum { NAME_BYTES = 96, NAMES_MAX = 64, CHANGES_MAX = 256 };

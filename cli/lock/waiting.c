@@ -1,0 +1,179 @@
+/* Tells the user what `lockstep lock` waits for: the holder, the place in the queue, or nodes that cannot be reached.
+ *
+ *  W1  On a terminal it does so after a second, and again whenever that changes.
+ *  W2  A command that waits for the lock under which it runs never gets it. That is always told, once.
+ *  W3  The acquire is not touched: the questions have a client of their own, with short timeouts and without a session. */
+#include "cli/lock/waiting.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+enum { FIRST_MS = 1000, NEXT_MS = 5000, ANSWER_MS = 1000, CONNECT_MS = 300 };
+
+/* "TOKEN=KEY TOKEN=KEY": the locks that this process runs under. No key has a space or "=" in it. */
+static const char variable[] = "LOCKSTEP_LOCKS";
+
+void waiting_mark_command(const char *key, uint64_t token)
+{
+    const char *outer = getenv(variable);
+    char *text = NULL;
+    if (asprintf(&text, "%s%s%" PRIu64 "=%s", outer == NULL ? "" : outer, outer == NULL ? "" : " ", token, key) > 0) {
+        (void)setenv(variable, text, 1);
+        free(text);
+    }
+}
+
+/* Whether a lock on this key, by this token if it is not 0, is one that we run under. */
+static bool runs_under(const char *key, uint64_t token)
+{
+    const char *at = getenv(variable);
+    while (at != NULL && *at != '\0') {
+        char *end = NULL;
+        uint64_t number = strtoull(at, &end, 10);
+        size_t size = strcspn(end, " ");
+        bool same_key = size == strlen(key) + 1 && strncmp(end + 1, key, size - 1) == 0;
+        if (same_key && (token == 0 || token == number)) {
+            return true;
+        }
+        at = end + size + (end[size] == ' ');
+    }
+    return false;
+}
+
+/* ---- the message ---- */
+
+static void describe_holder(const struct lockstep_lock_status *status, char *ret_text, size_t size)
+{
+    if (status->holders_shown == 0) {
+        (void)snprintf(ret_text, size, "%s", status->delay_remaining_ms > 0 ? "closed by the lock-delay of its last holder" : "free");
+        return;
+    }
+    const char *owner = status->holders[0].owner;
+    int used = snprintf(ret_text, size, "held by %s", owner[0] != '\0' ? owner : "a client without a name");
+    if (status->holders_count > 1 && used > 0 && (size_t)used < size) {
+        (void)snprintf(ret_text + used, size - (size_t)used, " and %" PRIu64 " more", status->holders_count - 1);
+    }
+}
+
+static void describe_place(const struct lockstep_lock_status *status, uint64_t session_id, char *ret_text, size_t size)
+{
+    ret_text[0] = '\0';
+    for (size_t i = 0; i < status->waiters_shown; i++) {
+        if (status->waiters[i].session_id == session_id) {
+            (void)snprintf(ret_text, size, "; place %zu of %" PRIu64 " in the queue", i + 1, status->waiters_count);
+            return;
+        }
+    }
+    if (status->waiters_count > status->waiters_shown) {
+        (void)snprintf(ret_text, size, "; %" PRIu64 " wait in the queue", status->waiters_count);
+    }
+}
+
+/* W1 */
+static void show(struct waiting *waiting, const char *message)
+{
+    if (waiting->shows && strcmp(waiting->shown, message) != 0) {
+        (void)snprintf(waiting->shown, sizeof waiting->shown, "%s", message);
+        (void)fprintf(stderr, "lockstep: %s: waiting: %s\n", waiting->key, message);
+    }
+}
+
+/* W2 */
+static void warn_of_itself(struct waiting *waiting, const struct lockstep_lock_status *status)
+{
+    for (size_t i = 0; i < status->holders_shown && !waiting->warned; i++) {
+        if (runs_under(waiting->key, status->holders[i].token)) {
+            waiting->warned = true;
+            cli_warn("WAITS_FOR_ITSELF",
+                     "%s is held by the \"lockstep lock\" that started this command; it is not released before this command ends",
+                     waiting->key);
+        }
+    }
+}
+
+void waiting_limited_cb(void *arg, const char *detail)
+{
+    struct waiting *waiting = arg;
+    if (!waiting->ended) {
+        waiting->limited_at_ms = uv_now(waiting->timer.loop);
+        show(waiting, detail);
+    }
+}
+
+/* Then neither the holder nor the queue is what it waits for. */
+static bool is_limited(const struct waiting *waiting)
+{
+    return waiting->limited_at_ms != 0 && uv_now(waiting->timer.loop) - waiting->limited_at_ms < NEXT_MS;
+}
+
+/* ---- asking ---- */
+
+static void answered_cb(void *arg, int result, struct lockstep_lock_status *status)
+{
+    struct waiting *waiting = arg;
+    char message[sizeof waiting->shown];
+    char holder[LOCKSTEP_OWNER_BYTES_MAX + 64];
+    char place[96];
+    if (waiting->ended) {
+        lockstep_lock_status_free(status);
+        return;
+    }
+    if (result == LOCKSTEP_OK) {
+        describe_holder(status, holder, sizeof holder);
+        describe_place(status, lockstep_async_session_id(waiting->acquiring), place, sizeof place);
+        (void)snprintf(message, sizeof message, "%s%s", holder, place);
+        if (!is_limited(waiting)) {
+            show(waiting, message);
+        }
+        warn_of_itself(waiting, status);
+    } else if (!is_limited(waiting)) {
+        show(waiting, lockstep_error_message());
+    }
+    lockstep_lock_status_free(status);
+    lockstep_async_close(waiting->asking, NULL, NULL);
+    waiting->asking = NULL;
+}
+
+static void ask_cb(uv_timer_t *timer)
+{
+    struct waiting *waiting = timer->data;
+    struct lockstep_options options;
+    if (waiting->asking != NULL) {
+        return;
+    }
+    cli_client_options(waiting->cli, &options);
+    options.on_limited = NULL;
+    options.request_timeout_ms = ANSWER_MS;
+    options.connect_timeout_ms = CONNECT_MS; /* so that each endpoint has its turn */
+    if (lockstep_async_create(timer->loop, &options, &waiting->asking) != LOCKSTEP_OK) {
+        return; /* for example, no descriptor: the acquire continues without a message */
+    }
+    if (lockstep_async_lock_status(waiting->asking, waiting->key, false, answered_cb, waiting) != LOCKSTEP_OK) {
+        lockstep_async_close(waiting->asking, NULL, NULL);
+        waiting->asking = NULL;
+    }
+}
+
+void waiting_begin(struct waiting *ret_waiting, uv_loop_t *loop, const struct cli *cli, const char *key,
+                   struct lockstep_async *acquiring)
+{
+    *ret_waiting = (struct waiting){.cli = cli, .key = key, .acquiring = acquiring};
+    ret_waiting->shows = isatty(STDERR_FILENO) == 1 && !cli->json;
+    (void)uv_timer_init(loop, &ret_waiting->timer);
+    ret_waiting->timer.data = ret_waiting;
+    if (ret_waiting->shows || runs_under(key, 0)) {
+        (void)uv_timer_start(&ret_waiting->timer, ask_cb, FIRST_MS, NEXT_MS);
+    }
+}
+
+void waiting_end(struct waiting *waiting)
+{
+    waiting->ended = true;
+    uv_close((uv_handle_t *)&waiting->timer, NULL);
+    if (waiting->asking != NULL) {
+        lockstep_async_close(waiting->asking, NULL, NULL);
+    }
+}

@@ -1,0 +1,2 @@
+# Assertions, buffers, byte order, trees and pools. No I/O.
+lockstep_library(lockstep_common PURE SOURCES assert.c buffer.c pool.c tree.c)

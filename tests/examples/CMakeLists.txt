@@ -1,4 +1,0 @@
-# The programs of client/examples, with real nodes and a real database.
-set(here "${CMAKE_CURRENT_SOURCE_DIR}")
-lockstep_command_test(examples_service COMMAND "${here}/service.py" LABELS system TIMEOUT 120)
-lockstep_command_test(examples_postgresql COMMAND "${here}/postgresql.py" LABELS system TIMEOUT 120)
