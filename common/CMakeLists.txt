@@ -1,2 +1,2 @@
 # Assertions, buffers, byte order, trees and pools. No I/O.
-lockstep_library(lockstep_common PURE SOURCES assert.c buffer.c pool.c tree.c)
+lockstep_library(lockstep_common PURE SOURCES assert.c buffer.c pool.c tree.c utf8.c)

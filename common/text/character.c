@@ -4,19 +4,7 @@
 #include <stdint.h>
 #include <stdio.h>
 
-/* The code point of a well-formed sequence of two to four bytes, or 0. */
-static uint32_t code_point(const unsigned char *at)
-{
-    unsigned more = at[0] >= 0xF0 && at[0] < 0xF5 ? 3 : at[0] >= 0xE0 && at[0] < 0xF0 ? 2 : at[0] >= 0xC2 && at[0] < 0xE0;
-    uint32_t code = at[0] & (0x3FU >> more);
-    for (unsigned i = 1; i <= more; i++) {
-        if ((at[i] & 0xC0) != 0x80) {
-            return 0;
-        }
-        code = code << 6 | (at[i] & 0x3FU);
-    }
-    return more == 0 ? 0 : code;
-}
+#include "common/utf8.h"
 
 const char *text_character(const char *at, char ret_text[TEXT_CHARACTER_BYTES_MAX])
 {
@@ -27,12 +15,12 @@ const char *text_character(const char *at, char ret_text[TEXT_CHARACTER_BYTES_MA
                        : first == ','  ? "a comma"
                        : first == '"'  ? "a quote"
                                        : NULL;
-    uint32_t code = first < 0x80 ? 0 : code_point((const unsigned char *)at);
+    uint32_t code = 0;
     if (name != NULL) {
         (void)snprintf(ret_text, TEXT_CHARACTER_BYTES_MAX, "%s", name);
     } else if (first > ' ' && first < 0x7F) {
         (void)snprintf(ret_text, TEXT_CHARACTER_BYTES_MAX, "\"%c\"", first);
-    } else if (code != 0) {
+    } else if (utf8_decode(at, UTF8_BYTES_MAX, &code) > 1) {
         (void)snprintf(ret_text, TEXT_CHARACTER_BYTES_MAX, "U+%04X", (unsigned)code);
     } else {
         (void)snprintf(ret_text, TEXT_CHARACTER_BYTES_MAX, "byte 0x%02X", first);

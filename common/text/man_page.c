@@ -6,6 +6,8 @@
 #include <string.h>
 #include <time.h>
 
+#include "common/utf8.h"
+
 enum { ASCII_END = 0x80, LINE_CHARACTERS = 70 };
 
 /* Characters that roff prints as something else, or does not print at all. */
@@ -40,14 +42,10 @@ static size_t put_character(FILE *out, const char *text)
         (void)(escaped != NULL ? fputs(escaped, out) : fputc(text[0], out));
         return 1;
     }
-    unsigned size = first >= 0xF0 ? 4 : first >= 0xE0 ? 3 : 2;
-    unsigned code = first & (0x7FU >> size);
-    size_t used = 1;
-    for (; used < size && ((unsigned char)text[used] & 0xC0U) == 0x80; used++) {
-        code = code << 6 | ((unsigned char)text[used] & 0x3FU);
-    }
-    (void)fprintf(out, "\\[u%04X]", code);
-    return used;
+    uint32_t code = UTF8_REPLACEMENT;
+    size_t size = utf8_decode(text, UTF8_BYTES_MAX, &code);
+    (void)fprintf(out, "\\[u%04X]", (unsigned)code);
+    return size == 0 ? 1 : size;
 }
 
 static void put_text(FILE *out, const char *text, size_t size)

@@ -13,6 +13,7 @@
 #include <unistd.h>
 
 #include "common/assert.h"
+#include "common/utf8.h"
 
 /* Kept free for what ends a line: the truncation mark, a brace, a newline. */
 enum { LINE_RESERVE = 32, LAST_LINE_WAIT_MS = 1000 };
@@ -42,32 +43,12 @@ static void line_puts(struct line *line, const char *text)
     line_put(line, text, strlen(text));
 }
 
-/* How many bytes the UTF-8 character at `text` has; 0 if the bytes are no valid character (overlong forms, surrogates
- * and what lies above U+10FFFF included). Never looks past the terminator, because that is no continuation byte. */
-static size_t utf8_size(const unsigned char *text)
-{
-    size_t size = text[0] < 0x80                      ? 1
-                  : text[0] >= 0xC2 && text[0] < 0xE0 ? 2
-                  : text[0] >= 0xE0 && text[0] < 0xF0 ? 3
-                  : text[0] >= 0xF0 && text[0] < 0xF5 ? 4
-                                                      : 0;
-    for (size_t i = 1; i < size; i++) {
-        if ((text[i] & 0xC0) != 0x80) {
-            return 0;
-        }
-    }
-    bool overlong = (text[0] == 0xE0 && text[1] < 0xA0) || (text[0] == 0xF0 && text[1] < 0x90);
-    bool surrogate = text[0] == 0xED && text[1] >= 0xA0;
-    bool beyond = text[0] == 0xF4 && text[1] >= 0x90;
-    return overlong || surrogate || beyond ? 0 : size;
-}
-
 /* Escape one character of `text` into `out`. @return how many bytes of `text` it took.
- * Controls, C1 included, would move a terminal's cursor; a byte that is no UTF-8 would make the whole line no JSON. */
+ * A byte that is no UTF-8 would make the whole line no JSON. */
 static size_t escape(const unsigned char *text, char out[16])
 {
-    size_t size = utf8_size(text);
-    unsigned code = size == 2 ? ((text[0] & 0x1FU) << 6) | (text[1] & 0x3FU) : text[0];
+    uint32_t code = 0;
+    size_t size = utf8_decode(text, UTF8_BYTES_MAX, &code);
     if (size == 0) {
         (void)snprintf(out, 16, "\\ufffd");
         return 1;
@@ -76,8 +57,8 @@ static size_t escape(const unsigned char *text, char out[16])
         (void)snprintf(out, 16, "\\%c", text[0]);
     } else if (text[0] == '\n' || text[0] == '\r' || text[0] == '\t') {
         (void)snprintf(out, 16, "\\%c", text[0] == '\n' ? 'n' : text[0] == '\r' ? 'r' : 't');
-    } else if (code < 0x20 || (size <= 2 && code >= 0x7F && code < 0xA0)) {
-        (void)snprintf(out, 16, "\\u%04x", code);
+    } else if (utf8_is_control(code)) {
+        (void)snprintf(out, 16, "\\u%04x", (unsigned)code);
     } else {
         memcpy(out, text, size);
         out[size] = '\0';

@@ -17,6 +17,7 @@ lockstep_test(protocol_totality SOURCES totality_test.c allocations.c arbitrary.
 counts_allocations(protocol_totality)
 lockstep_test(protocol_versions SOURCES versions_test.c support.c wire.c LINK lockstep_protocol)
 lockstep_test(protocol_text SOURCES text_test.c LINK lockstep_text)
+lockstep_test(protocol_utf8 SOURCES utf8_test.c LINK lockstep_common)
 lockstep_test(protocol_man_page SOURCES man_page_test.c LINK lockstep_text)
 lockstep_test(protocol_tables SOURCES tables_test.c support.c LINK lockstep_protocol)
 lockstep_test(protocol_docs SOURCES docs_test.c docs.c docs_tables.c ${message} LINK lockstep_protocol)
