@@ -1,6 +1,6 @@
 # The fuzz targets: a file with LLVMFuzzerTestOneInput() each, and its corpus. README.md says what each is about.
 lockstep_fuzzer(message SOURCES message.c LINK lockstep_protocol CORPUS corpus/message)
-lockstep_fuzzer(certificate SOURCES certificate.c LINK lockstep_stream PkgConfig::crypto CORPUS corpus/certificate)
+lockstep_fuzzer(certificate SOURCES certificate.c LINK lockstep_protocol lockstep_stream PkgConfig::crypto CORPUS corpus/certificate)
 lockstep_fuzzer(entry SOURCES entry.c choose.c LINK lockstep_fsm CORPUS corpus/entry)
 lockstep_fuzzer(http SOURCES http.c LINK lockstep_http CORPUS corpus/http)
 lockstep_fuzzer(rules SOURCES rules.c LINK lockstep_access lockstep_fsm CORPUS corpus/rules)
