@@ -106,12 +106,6 @@ int stream_write(struct stream *stream, const void *data, size_t size);
 int stream_write_parts(struct stream *stream, const uv_buf_t *parts, unsigned count);
 size_t stream_unsent(const struct stream *stream);
 
-/* For a loop over many streams with TLS, where a record mostly waits for OpenSSL's memory. Say
- * that the stream's turn comes in `distance` steps, for each distance from the greatest down to 1.
- * Each call follows a pointer that the one before has fetched. It changes only the speed. */
-enum { STREAM_PREFETCH_DISTANCE_MAX = 3 };
-void stream_prefetch(const struct stream *stream, unsigned distance);
-
 /* Stop or continue reading. Bytes that came with the handshake still follow `opened`. */
 void stream_pause(struct stream *stream, bool paused);
 /* Read once, without waiting for the loop. Not from an event of the same group, and not for a

@@ -5,7 +5,6 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "net/prefetch.h"
 #include "net/socket_ring.h"
 #include "net/stream_internal.h"
 
@@ -51,15 +50,6 @@ static unsigned list_run(struct stream_batch *batch, struct transfer_list *list,
     list->count = 0;
     socket_ring_transfer(batch->ring, direction, list->transfers, count);
     return count;
-}
-
-void stream_prefetch(const struct stream *stream, unsigned distance)
-{
-    if (distance >= STREAM_PREFETCH_DISTANCE_MAX) {
-        prefetch(stream, sizeof *stream);
-    } else if (stream->state == STREAM_OPEN && stream->session != NULL) { /* stream S4 */
-        tls_session_prefetch(stream->session, distance);
-    }
 }
 
 /* ---- writing ---- */
@@ -120,13 +110,6 @@ void stream_batch_uncork(struct stream_batch *batch)
 
 /* ---- reading ---- */
 
-static void prefetch_after(const struct transfer_list *list, unsigned at, unsigned count)
-{
-    for (unsigned i = 1; i <= STREAM_PREFETCH_DISTANCE_MAX && at + i < count; i++) {
-        stream_prefetch(list->streams[at + i], i);
-    }
-}
-
 static void receive_all(struct stream_batch *batch)
 {
     struct transfer_list *list = batch->reads;
@@ -138,9 +121,6 @@ static void receive_all(struct stream_batch *batch)
         if (i > 0 && batch->writes->count > 0 && uv_hrtime() - corked_ns > STREAM_BATCH_DELAY_NS) {
             send_all(batch); /* B3 */
             corked_ns = uv_hrtime();
-        }
-        if (list->streams[i]->session != NULL) {
-            prefetch_after(list, i, count);
         }
         stream_finish_read(list->streams[i], list->transfers[i].data, list->transfers[i].result);
     }

@@ -6,15 +6,10 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "net/prefetch.h"
 #include "net/tls_internal.h"
-
-/* The sizes of OpenSSL's opaque objects, about. They only decide how much is prefetched. */
-enum { SSL_OBJECT_BYTES = 7680, SSL_SESSION_BYTES = 960, BIO_BYTES = 128 };
 
 struct tls_session {
     SSL *ssl; /* NULL before the first step, so that a queued handshake needs little memory */
-    const void *bio, *ssl_session; /* of `ssl`, only to prefetch them */
     const struct tls_credentials *credentials;
     enum tls_role role;
     char *names;
@@ -193,8 +188,6 @@ static int complete(struct tls_session *session)
     if (certificate != NULL && openssl.SSL_get_verify_result(session->ssl) == X509_V_OK) {
         tls_certificate_names(certificate, names);
     }
-    session->bio = openssl.SSL_get_rbio(session->ssl);
-    session->ssl_session = openssl.SSL_get_session(session->ssl);
     session->names = strdup(names);
     return session->names != NULL ? 0 : UV_ENOMEM;
 }
@@ -223,17 +216,6 @@ const char *tls_session_names(const struct tls_session *session)
 }
 
 /* ---- records ---- */
-
-void tls_session_prefetch(const struct tls_session *session, unsigned distance)
-{
-    if (distance > 1) {
-        prefetch(session, sizeof *session);
-    } else {
-        prefetch(session->bio, BIO_BYTES);
-        prefetch(session->ssl, SSL_OBJECT_BYTES);
-        prefetch(session->ssl_session, SSL_SESSION_BYTES);
-    }
-}
 
 /* tls_library G2 */
 static void leave_records(bool has_failed)

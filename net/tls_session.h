@@ -22,8 +22,6 @@ int tls_session_handshake(struct tls_session *session, struct proto_buffer *in,
 /* As stream_names(); NULL until the handshake is complete. */
 const char *tls_session_names(const struct tls_session *session);
 
-/* As stream_prefetch(). Only after the handshake. */
-void tls_session_prefetch(const struct tls_session *session, unsigned distance);
 /* Decrypt the `*size` bytes at `buffer + STREAM_RECORD_BYTES`. The plain text begins at `buffer`,
  * and `*size` becomes its size, also after an error. */
 int tls_session_decrypt(struct tls_session *session, uint8_t *buffer, size_t *size,

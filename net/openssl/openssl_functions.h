@@ -17,7 +17,7 @@
     X(SSL_CTX_get0_certificate) X(SSL_CTX_get_cert_store) X(SSL_CTX_new) \
     X(SSL_CTX_set_num_tickets) X(SSL_CTX_use_PrivateKey) X(SSL_CTX_use_certificate) \
     X(SSL_do_handshake) X(SSL_free) X(SSL_get0_peer_certificate) X(SSL_get_error) \
-    X(SSL_get_ex_data_X509_STORE_CTX_idx) X(SSL_get_rbio) X(SSL_get_session) \
+    X(SSL_get_ex_data_X509_STORE_CTX_idx) X(SSL_get_rbio) \
     X(SSL_get_verify_result) X(SSL_new) X(SSL_pending) X(SSL_read_ex) X(SSL_set_accept_state) \
     X(SSL_set_bio) X(SSL_set_connect_state) X(SSL_set_verify) X(SSL_shutdown) X(SSL_write_ex) \
     X(TLS_method) X(X509V3_EXT_nconf_nid) X(X509V3_set_ctx) X(X509_EXTENSION_free) \

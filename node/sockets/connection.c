@@ -459,15 +459,6 @@ bool connections_have_work(const struct connections *all)
     return !TAILQ_EMPTY(&all->dirty) || !TAILQ_EMPTY(&all->doomed);
 }
 
-static void prefetch_dirty(const struct connections *all)
-{
-    const struct connection *next = TAILQ_FIRST(&all->dirty);
-    for (unsigned i = 1; i <= STREAM_PREFETCH_DISTANCE_MAX && next != NULL; i++) {
-        stream_prefetch(next->stream, i);
-        next = TAILQ_NEXT(next, dirties);
-    }
-}
-
 void connections_write(struct connections *all)
 {
     struct connection *connection;
@@ -475,9 +466,6 @@ void connections_write(struct connections *all)
     for (unsigned i = 0; i < CONNECTIONS_WRITTEN_MAX && (connection = TAILQ_FIRST(&all->dirty)) != NULL; i++) {
         TAILQ_REMOVE(&all->dirty, connection, dirties);
         connection->dirty = false;
-        if (connection->secured) {
-            prefetch_dirty(all);
-        }
         if (connection->reads_on) {
             connection_read_on(connection);
         }
