@@ -23,9 +23,10 @@ lockstep_executable(lockstepd SOURCES main.c LINK lockstep_node lockstep_recover
 set_target_properties(lockstepd PROPERTIES LOCKSTEP_LTO ON)
 target_compile_definitions(lockstepd PRIVATE "LOCKSTEP_VERSION=\"${PROJECT_VERSION}\"")
 
-# deploy/lockstepd.service and messages name it.
+# deploy/lockstepd.service, messages and the alert rules name these pages.
 install(FILES "${PROJECT_SOURCE_DIR}/docs/operations.md" "${PROJECT_SOURCE_DIR}/docs/settings.md"
-    "${PROJECT_SOURCE_DIR}/docs/messages.md" DESTINATION "${CMAKE_INSTALL_DOCDIR}")
+    "${PROJECT_SOURCE_DIR}/docs/messages.md" "${PROJECT_SOURCE_DIR}/docs/monitoring.md"
+    DESTINATION "${CMAKE_INSTALL_DOCDIR}")
 
 lockstep_installs_printed(lockstepd man "${CMAKE_INSTALL_MANDIR}/man8" lockstepd.8)
 lockstep_installs_printed(lockstepd man-conf "${CMAKE_INSTALL_MANDIR}/man5" lockstepd.conf.5)

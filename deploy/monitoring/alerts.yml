@@ -1,5 +1,5 @@
 # Alert rules for Prometheus. Use one job per cluster, with "lockstep" in its name.
-# If you serve docs/operations.md on the web, put its address into the links.
+# If you serve docs/monitoring.md on the web, put its address into the links.
 groups:
   - name: lockstep
     rules:
@@ -10,7 +10,7 @@ groups:
           severity: critical
         annotations:
           summary: "Cluster {{ $labels.job }} has no leader and grants no locks."
-          runbook_url: file:///usr/share/doc/lockstep/operations.md#lockstepnoleader
+          runbook_url: file:///usr/share/doc/lockstep/monitoring.md#lockstepnoleader
 
       - alert: LockstepStateDiffers
         expr: max by (job) (lockstep_state_differs) == 1
@@ -18,7 +18,7 @@ groups:
           severity: critical
         annotations:
           summary: "Nodes of {{ $labels.job }} have different states after the same log entry."
-          runbook_url: file:///usr/share/doc/lockstep/operations.md#lockstepstatediffers
+          runbook_url: file:///usr/share/doc/lockstep/monitoring.md#lockstepstatediffers
 
       - alert: LockstepNoSpareNode
         expr: lockstep_spare_nodes < 1 and lockstep_leader == 1 and lockstep_voters > 1
@@ -27,7 +27,7 @@ groups:
           severity: critical
         annotations:
           summary: "Cluster {{ $labels.job }} stops if one more node fails."
-          runbook_url: file:///usr/share/doc/lockstep/operations.md#lockstepnosparenode
+          runbook_url: file:///usr/share/doc/lockstep/monitoring.md#lockstepnosparenode
 
       - alert: LockstepNodeDown
         expr: up{job=~".*lockstep.*"} == 0
@@ -36,7 +36,7 @@ groups:
           severity: warning
         annotations:
           summary: "Prometheus cannot scrape {{ $labels.instance }}."
-          runbook_url: file:///usr/share/doc/lockstep/operations.md#lockstepnodedown
+          runbook_url: file:///usr/share/doc/lockstep/monitoring.md#lockstepnodedown
 
       - alert: LockstepNodeNotReady
         expr: lockstep_ready == 0 and on (job) lockstep_leader == 1
@@ -45,7 +45,7 @@ groups:
           severity: warning
         annotations:
           summary: "{{ $labels.instance }} runs, but does not keep up with its cluster."
-          runbook_url: file:///usr/share/doc/lockstep/operations.md#lockstepnodenotready
+          runbook_url: file:///usr/share/doc/lockstep/monitoring.md#lockstepnodenotready
 
       - alert: LockstepOldCopy
         expr: max by (job, node) (lockstep_member_outdated) == 1
@@ -53,7 +53,7 @@ groups:
           severity: warning
         annotations:
           summary: "Node {{ $labels.node }} of {{ $labels.job }} has an old copy of its data directory."
-          runbook_url: file:///usr/share/doc/lockstep/operations.md#lockstepoldcopy
+          runbook_url: file:///usr/share/doc/lockstep/monitoring.md#lockstepoldcopy
 
       - alert: LockstepFrequentElections
         expr: max by (job) (round(increase(lockstep_elections_total[15m]))) > 4
@@ -61,7 +61,7 @@ groups:
           severity: warning
         annotations:
           summary: "Cluster {{ $labels.job }} had {{ $value }} elections in 15 minutes."
-          runbook_url: file:///usr/share/doc/lockstep/operations.md#lockstepfrequentelections
+          runbook_url: file:///usr/share/doc/lockstep/monitoring.md#lockstepfrequentelections
 
       - alert: LockstepSlowDisk
         expr: histogram_quantile(0.99, rate(lockstep_log_sync_duration_seconds_bucket[5m])) > 0.05
@@ -70,7 +70,7 @@ groups:
           severity: warning
         annotations:
           summary: "Writes of the log take {{ $value | humanizeDuration }} on {{ $labels.instance }} (p99)."
-          runbook_url: file:///usr/share/doc/lockstep/operations.md#lockstepslowdisk
+          runbook_url: file:///usr/share/doc/lockstep/monitoring.md#lockstepslowdisk
 
       - alert: LockstepSessionsExpire
         expr: |
@@ -83,7 +83,7 @@ groups:
           severity: warning
         annotations:
           summary: "More sessions than usual expire in {{ $labels.job }}."
-          runbook_url: file:///usr/share/doc/lockstep/operations.md#lockstepsessionsexpire
+          runbook_url: file:///usr/share/doc/lockstep/monitoring.md#lockstepsessionsexpire
 
       - alert: LockstepLateRenewals
         expr: |
@@ -94,7 +94,7 @@ groups:
           severity: warning
         annotations:
           summary: "Clients of {{ $labels.job }} renew their sessions shortly before they expire."
-          runbook_url: file:///usr/share/doc/lockstep/operations.md#locksteplaterenewals
+          runbook_url: file:///usr/share/doc/lockstep/monitoring.md#locksteplaterenewals
 
       - alert: LockstepRequestsRefused
         expr: |
@@ -105,7 +105,7 @@ groups:
           severity: warning
         annotations:
           summary: "Cluster {{ $labels.job }} rejects requests with {{ $labels.reason }}."
-          runbook_url: file:///usr/share/doc/lockstep/operations.md#locksteprequestsrefused
+          runbook_url: file:///usr/share/doc/lockstep/monitoring.md#locksteprequestsrefused
 
       - alert: LockstepConnectionsRefused
         expr: rate(lockstep_connections_refused_total[5m]) > 0
@@ -114,7 +114,7 @@ groups:
           severity: warning
         annotations:
           summary: "{{ $labels.instance }} has reached its limit of connections."
-          runbook_url: file:///usr/share/doc/lockstep/operations.md#lockstepconnectionsrefused
+          runbook_url: file:///usr/share/doc/lockstep/monitoring.md#lockstepconnectionsrefused
 
       - alert: LockstepStateNearlyFull
         expr: max by (job) (lockstep_state_bytes / (lockstep_state_max_bytes > 0)) > 0.8
@@ -123,7 +123,7 @@ groups:
           severity: warning
         annotations:
           summary: "Cluster {{ $labels.job }} uses {{ $value | humanizePercentage }} of state-max."
-          runbook_url: file:///usr/share/doc/lockstep/operations.md#lockstepstatenearlyfull
+          runbook_url: file:///usr/share/doc/lockstep/monitoring.md#lockstepstatenearlyfull
 
       - alert: LockstepQuotaNearlyUsed
         expr: max by (job, identity) (lockstep_quota_used_ratio) > 0.9
@@ -132,7 +132,7 @@ groups:
           severity: warning
         annotations:
           summary: "Identity {{ $labels.identity }} uses {{ $value | humanizePercentage }} of a quota."
-          runbook_url: file:///usr/share/doc/lockstep/operations.md#lockstepquotanearlyused
+          runbook_url: file:///usr/share/doc/lockstep/monitoring.md#lockstepquotanearlyused
 
       - alert: LockstepCertificateExpires
         expr: lockstep_certificate_expiry_timestamp_seconds - time() < 14 * 24 * 3600
@@ -141,7 +141,7 @@ groups:
           severity: warning
         annotations:
           summary: "{{ $labels.file }} of {{ $labels.instance }} expires in {{ $value | humanizeDuration }}."
-          runbook_url: file:///usr/share/doc/lockstep/operations.md#lockstepcertificateexpires
+          runbook_url: file:///usr/share/doc/lockstep/monitoring.md#lockstepcertificateexpires
 
       - alert: LockstepCertificateReloadFailed
         expr: lockstep_certificate_reload_failed == 1
@@ -150,4 +150,4 @@ groups:
           severity: warning
         annotations:
           summary: "{{ $labels.instance }} cannot use its new TLS files."
-          runbook_url: file:///usr/share/doc/lockstep/operations.md#lockstepcertificatereloadfailed
+          runbook_url: file:///usr/share/doc/lockstep/monitoring.md#lockstepcertificatereloadfailed

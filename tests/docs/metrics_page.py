@@ -5,7 +5,6 @@ import re
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 PAGE = ROOT / "docs/monitoring.md"
-OPERATIONS = ROOT / "docs/operations.md"
 RULES = ROOT / "deploy/monitoring/alerts.yml"
 
 
@@ -30,9 +29,9 @@ def check_alerts(checker):
     """Each alert links to its own paragraph, and rules and dashboard use metrics that exist."""
     for rule in RULES.read_text().split("- alert: ")[1:]:
         name = rule.split()[0]
-        has_link = f"/operations.md#{name.lower()}\n" in rule
-        if not has_link or f"\n### {name}\n" not in OPERATIONS.read_text():
-            checker.problem(RULES, 1, f"{name} needs a link to its heading in docs/operations.md")
+        has_link = f"/monitoring.md#{name.lower()}\n" in rule
+        if not has_link or f"\n### {name}\n" not in PAGE.read_text():
+            checker.problem(RULES, 1, f"{name} needs a link to its heading in docs/monitoring.md")
     known = {name + suffix for name, kind, _, _ in metrics()
              for suffix in (("_bucket", "_sum", "_count") if kind == "histogram" else ("",))}
     for path in sorted(RULES.parent.iterdir()):
