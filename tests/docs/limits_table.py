@@ -55,9 +55,10 @@ NODE = [
 ]
 CLIENT = [
     ("Endpoints of a client", "LOCKSTEP_ENDPOINTS_MAX", "`LOCKSTEP_INVALID`"),
-    ("Requests of a client since the oldest one that is not answered", "CALL_WINDOW_MAX",
+    ("Open requests of a client, including acquires that wait",
+     "CALL_WINDOW_MAX",
      "they wait, then `LOCKSTEP_LIMIT`"),
-    ("The same for releases and cancels", "CALL_WINDOW_URGENT",
+    ("The same, if the next request is a release or a cancel", "CALL_WINDOW_URGENT",
      "they wait in the background"),
 ]
 MESSAGE = [
