@@ -1,6 +1,6 @@
 /* docs/protocol.md says what the code does: its tables are the code's, its examples decode to what it says they mean and
- * encode to the bytes it has, every message has an example, and the tables of fields name the fields of the examples. The
- * same holds for the vectors of vectors.md, which the page does not need.
+ * encode to the bytes it has, and the tables of fields name the fields of the examples. The same holds for the
+ * vectors of vectors.md, which has one for every message.
  *
  *   test_protocol_docs                  checks
  *   test_protocol_docs --write FILE     writes the tables, and the meaning and bytes of each vector, anew */
@@ -157,9 +157,10 @@ static void count_matches(const struct vector *vector, void *context)
 static void wants_vector(const char *direction, const char *means)
 {
     struct search search = {direction, means, 0};
-    docs_each_vector(texts[PAGE], count_matches, &search);
+    docs_each_vector(texts[MORE_VECTORS], count_matches, &search);
     if (search.found == 0) {
-        fail_msg("docs/protocol.md has no vector \"%s ... %s ...\"", direction, means != NULL ? means : "");
+        fail_msg("%s has no vector \"%s ... %s ...\"", file_names[MORE_VECTORS], direction,
+                 means != NULL ? means : "");
     }
 }
 
