@@ -6,6 +6,7 @@ lockstep_library(lockstep_replica
         replica_addresses.c
         replica_apply.c
         replica_backup.c
+        replica_current.c
         replica_ending.c
         replica_facts.c
         replica_formation.c

@@ -236,6 +236,7 @@ struct replica_status {
     uint64_t commit_index, applied_index, durable_index, last_index;
     uint64_t log_first_index, snapshot_index;
     uint64_t log_stalled_ms; /* entries have waited for so long, and no write has completed */
+    struct local_time current_until; /* before it, the state is at most a few election timeouts old */
     unsigned members_count;
     struct {
         struct replica_member member; /* the newest directory of each node-id */

@@ -278,6 +278,14 @@ struct replica_catch_up {
     bool done;
 };
 
+/* replica_current.c */
+struct replica_current {
+    uint64_t until_ms;                             /* by the last mark that was reached */
+    uint64_t mark_index, mark_term, mark_until_ms; /* the next one */
+    uint64_t heard_ms, trusted_from_ms;
+    uint64_t idle_term; /* of the last append, if it was empty and ended at the commit index */
+};
+
 struct replica {
     struct replica_config config; /* bootstrap list not kept */
     struct disk *disk;
@@ -347,12 +355,18 @@ struct replica {
     bool handing_told;   /* and the stream by which it was told is up */
     struct raft_timeout_now handing;
     struct replica_reads reads;
+    struct replica_current current;
     struct replica_take take;
     struct replica_backup_state backup;
     struct replica_incoming incoming;
     unsigned restore_jobs; /* under way */
     uint64_t stream_last;
 };
+
+/* ---- replica_current.c ---- */
+/* An append of the present leader was delivered. */
+void replica_current_heard(struct replica *replica, const struct wire_append *append);
+struct local_time replica_current_until(const struct replica *replica);
 
 /* ---- replica.c ---- */
 void replica_log(const struct replica *replica, enum logger_level level, const char *format, ...)

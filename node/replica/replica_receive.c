@@ -178,6 +178,9 @@ static bool receive_append(struct replica *replica, struct replica_peer *peer, c
     for (unsigned i = 0; i < count; i++) {
         log_entry_unref(replica->step_entries[i]);
     }
+    if (raft_current_term(&replica->raft) == append.term) {
+        replica_current_heard(replica, received);
+    }
     return true;
 }
 

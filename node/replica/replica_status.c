@@ -63,6 +63,7 @@ void replica_status(const struct replica *replica, struct replica_status *ret_st
     ret_status->last_index = log_last_index(replica->log);
     ret_status->log_first_index = log_first_index(replica->log);
     ret_status->log_stalled_ms = replica->watch_durable_ms;
+    ret_status->current_until = replica_current_until(replica);
     ret_status->snapshot_index = newest == NULL ? 0 : newest->index;
     for (unsigned i = 0; replica->raft.configuration.n > 0 && i < replica->servers_count; i++) {
         if (ret_status->members_count < REPLICA_MEMBERS_MAX && !replica_is_superseded(replica, &replica->servers[i])) {

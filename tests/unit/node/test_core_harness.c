@@ -93,6 +93,7 @@ static void fake_status(void *ctx, struct replica_status *ret_status)
     ret_status->leader_id = h->leader_id;
     ret_status->commit_index = h->applied_index;
     ret_status->applied_index = h->applied_index;
+    ret_status->current_until = h->outdated ? h->now : LOCAL_TIME_NEVER;
     ret_status->members_count = h->members;
     for (unsigned i = 0; i < h->members; i++) {
         struct replica_member *member = &ret_status->members[i].member;

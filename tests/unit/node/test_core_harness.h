@@ -42,6 +42,7 @@ struct harness {
 
     /* the replica */
     uint64_t term, leader_id, last_index, applied_index;
+    bool outdated; /* its state is not current */
     bool serving, refuse_proposals, refuse_reads, refuse_transfer;
     struct harness_entry entries[HARNESS_ENTRIES]; /* proposed, not applied */
     unsigned entries_count;

@@ -7,6 +7,7 @@ lockstep_test(peer_notice SOURCES test_peer_notice.c peer_pair.c LINK lockstep_r
 lockstep_test(peer_names SOURCES test_peer_names.c LINK lockstep_replica)
 lockstep_test(replica SOURCES test_replica.c ${cluster} LINK lockstep_replica lockstep_test_support TIMEOUT 300)
 lockstep_test(replica_changes SOURCES test_replica_changes.c ${cluster} LINK lockstep_replica lockstep_test_support TIMEOUT 120)
+lockstep_test(replica_current SOURCES test_replica_current.c ${cluster} LINK lockstep_replica lockstep_test_support)
 lockstep_test(replica_facts SOURCES test_replica_facts.c ${cluster} LINK lockstep_replica lockstep_test_support)
 lockstep_test(replica_identity SOURCES test_replica_identity.c ${cluster} LINK lockstep_replica lockstep_test_support TIMEOUT 300)
 lockstep_test(replica_state SOURCES test_replica_state.c ${cluster} LINK lockstep_replica lockstep_test_support TIMEOUT 300)
