@@ -5,6 +5,8 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+#include "protocol/message.h"
+
 enum { FSM_FORMER_MAX = 32, FSM_ADDRESS_BYTES_MAX = 255 };
 #define FSM_QUIET_MS_MAX (UINT64_C(7) * 24 * 3600 * 1000)
 
@@ -18,9 +20,11 @@ struct fsm_former_member {
 struct fsm_succession {
     uint64_t formation_id; /* the new one; not 0 */
     uint64_t quiet_ms;     /* how long the new formation grants nothing; at most FSM_QUIET_MS_MAX */
-    uint64_t token_floor;  /* no later token is smaller; at most FSM_TOKEN_FLOOR_MAX */
+    uint64_t token_floor;  /* no later token or session id is smaller; at most FSM_TOKEN_FLOOR_MAX */
     const struct fsm_former_member *former; /* other members of the replaced formation */
     unsigned former_count;
+    uint64_t replaced_id; /* the formation whose clients go on with the new one; 0: that of the state */
+    bool is_copy;         /* it replaces nothing, and has no former members */
 };
 
 struct fsm;
@@ -35,7 +39,10 @@ uint64_t fsm_quiet_until_ms(const struct fsm *fsm);
 /* @return their number; `ret_former` may be NULL. */
 unsigned fsm_former_members(const struct fsm *fsm, const struct fsm_former_member **ret_former);
 uint64_t fsm_values_count(const struct fsm *fsm);
-/* How long a client that holds something may believe so without the cluster: the longest TTL with its lock-delay. */
+/* How long a caller may rely on a key being closed to others, without the cluster (succession N6). */
 uint64_t fsm_longest_belief_ms(const struct fsm *fsm);
+/* Call `each` for the keys with a grant that a caller may trust for more than `above_ms`, in order. */
+void fsm_long_grants(const struct fsm *fsm, uint64_t above_ms,
+                     void (*each)(void *ctx, struct proto_bytes key, uint64_t belief_ms), void *ctx);
 
 #endif

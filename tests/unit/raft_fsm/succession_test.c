@@ -1,4 +1,4 @@
-/* A new formation takes over values, and begins with a quiet time (succession N1 .. N4). */
+/* A new formation takes over values, and begins with a quiet time (succession N1 .. N6). */
 #include "fixture.h"
 
 #include <stdio.h>
@@ -144,6 +144,63 @@ static void former_members_stay_known(void **state)
     assert_int_equal(fsm_former_members(f->fsm, &found), FSM_FORMER_MAX);
 }
 
+/* The old formation went on after the backup, and has given the next ids. */
+static void session_ids_jump_ahead(void **state)
+{
+    struct fixture *f = *state;
+    struct fsm_succession succession = succession_of(78);
+    succeed(f, &succession);
+    assert_int_equal(open_client(f, 'a', 60000, 0).session_id, 9000);
+    succession = succession_of(79);
+    succeed(f, &succession);
+    assert_int_equal(open_client(f, 'b', 60000, 0).session_id, 9001);
+}
+
+static void a_copy_knows_no_predecessor(void **state)
+{
+    struct fixture *f = *state;
+    upgrade(f, 5000);
+    struct fsm_succession succession = succession_of(78);
+    succession.replaced_id = 70;
+    succeed(f, &succession);
+    assert_int_equal(fsm_replaced_formation_id(f->fsm), 70);
+    succeed(f, &(struct fsm_succession){.formation_id = 79, .is_copy = true});
+    assert_int_equal(fsm_former_members(f->fsm, NULL), 0);
+    assert_int_equal(fsm_replaced_formation_id(f->fsm), 0);
+    assert_int_equal(fsm_quiet_until_ms(f->fsm), 0);
+}
+
+static void note_grant(void *ctx, struct proto_bytes key, uint64_t belief_ms)
+{
+    char *list = ctx;
+    size_t used = strlen(list);
+    (void)snprintf(list + used, 64 - used, "%.*s=%u ", (int)key.size, (const char *)key.data, (unsigned)belief_ms);
+}
+
+static void the_advice_counts_all_that_callers_trust(void **state)
+{
+    struct fixture *f = *state;
+    char list[64] = "";
+    struct fsm_succession succession = succession_of(78);
+    succeed(f, &succession);
+    assert_int_equal(fsm_longest_belief_ms(f->fsm), QUIET_MS);
+    at(f, f->time_ms + QUIET_MS);
+    struct client a = open_client(f, 'a', 1000, 30000);
+    struct client b = open_client(f, 'b', 10000, 0);
+    acquire(f, &a, "long", PROTO_MODE_EXCLUSIVE);
+    acquire(f, &b, "short", PROTO_MODE_EXCLUSIVE);
+    fsm_long_grants(f->fsm, 10000, note_grant, list);
+    assert_string_equal(list, "long=31000 ");
+    at(f, f->time_ms + 1000); /* only the lock-delay is left of the first */
+    assert_int_equal(fsm_longest_belief_ms(f->fsm), 30000);
+    struct fsm_command command = acquire_command(&b, "long", PROTO_MODE_EXCLUSIVE, 60000);
+    command.body.lock_acquire.ttl_ms = 50000;
+    entry_begin(f);
+    entry_add(f, &command);
+    entry_apply(f);
+    assert_int_equal(fsm_longest_belief_ms(f->fsm), 50000);
+}
+
 int main(void)
 {
 #define TEST(name) cmocka_unit_test_setup_teardown(name, fixture_set_up, fixture_tear_down)
@@ -153,6 +210,9 @@ int main(void)
         TEST(permits_keep_their_limit_in_the_quiet_time),
         TEST(a_duration_of_zero_grants_at_once),
         TEST(former_members_stay_known),
+        TEST(session_ids_jump_ahead),
+        TEST(a_copy_knows_no_predecessor),
+        TEST(the_advice_counts_all_that_callers_trust),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
