@@ -6,8 +6,8 @@
  * stream of that peer and direction, and if not this one: what arrives under a peer's id comes from that peer, in order, once
  * the receiver has taken a first frame by which it can tell that peer from others of that name.
  *
- * A notice is one small frame to a node that is no peer, on a stream of its own, or in answer to a first frame that is refused.
- * The receiver sees its sender as node 0. */
+ * A notice is one small frame to a node that is no peer, on a stream of its own, or in answer to a notice or to a first frame that is
+ * refused. The receiver sees its sender as node 0. */
 #ifndef LOCKSTEP_NODE_PEERS_LINK_H
 #define LOCKSTEP_NODE_PEERS_LINK_H
 
@@ -56,6 +56,8 @@ struct link_ops {
     void (*set_notices)(struct link *link, const struct link_notice *notices, unsigned count);
     /* Only while a frame is received, which is then refused: the notice that its sender gets. */
     void (*answer)(struct link *link, const void *notice, size_t size);
+    /* Whether each of the present notices was tried once: its answer was received, or there is none. */
+    bool (*notices_tried)(const struct link *link);
 };
 struct link {
     const struct link_ops *ops;

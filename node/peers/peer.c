@@ -250,12 +250,18 @@ static void link_answer(struct link *seam, const void *notice, size_t size)
     link->answer_size = size;
 }
 
+static bool link_notices_tried(const struct link *seam)
+{
+    return peer_notices_tried((const struct peer_link *)seam);
+}
+
 static const struct link_ops peer_link_ops = {
     .send = link_send,
     .queued_bytes = link_queued_bytes,
     .set_peer = link_set_peer,
     .set_notices = link_set_notices,
     .answer = link_answer,
+    .notices_tried = link_notices_tried,
 };
 
 /* ---- open and close ---- */

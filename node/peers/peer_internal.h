@@ -14,7 +14,7 @@
  * sends the byte 2 and a notice, as a frame; or the byte 3, if no member has that node id.
  *
  * The hello of a notice names node id 0 as sender and as the one that it expects: it is for whoever listens there. A released node
- * refuses it. One frame follows, and the accepting side sends the byte 1 and closes the stream, unless its process ends by it.
+ * refuses it. One frame follows, and the accepting side refuses it in one of these ways, unless its process ends by it.
  *
  * Protocol. A released node of protocol 1 refuses a hello that names another one, and ignores the verdict of the hello that it
  * receives. So the connecting side always names protocol 1, and its verdict announces the newest one that it speaks (0: only 1).
@@ -214,6 +214,7 @@ bool peer_out_send(struct peer_out *out, const struct link_part *parts, unsigned
 
 /* ---- peer_notice.c ---- */
 void peer_notices_set(struct peer_link *link, const struct link_notice *notices, unsigned count);
+bool peer_notices_tried(const struct peer_link *link);
 
 /* ---- peer_relay.c ---- */
 /* An outgoing stream is connected; its hello is answered. @return false if it was closed. */

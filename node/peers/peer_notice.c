@@ -5,7 +5,8 @@
  *
  *  O1  One name at a time is looked up: the resolver has few threads, and the peers need them.
  *  O2  An address has one stream at a time. It ends when the next round begins, at the latest.
- *  O3  Who is not reached, or refuses, costs no line in the log. Who ends by the notice costs one. */
+ *  O3  Who is not reached, or refuses, costs no line in the log. Who ends by the notice costs one.
+ *  O4  A notice counts as tried when its receiver has answered or ended, or when each address of its name has failed once. */
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -25,6 +26,9 @@ struct target {
     enum target_state state;
     struct notice_stream *stream; /* NULL: none */
     unsigned choice;              /* of the addresses that its name stands for, counted all around */
+    unsigned addresses_count;     /* of its name, by the last lookup */
+    bool was_looked_up;           /* with or without success */
+    bool reached;                 /* a stream that carried the notice has ended */
     bool told;                    /* that its process has ended */
 };
 
@@ -48,7 +52,7 @@ struct notice_stream {
     bool in_handshake;
     struct target *target;
     bool sent;
-    uint8_t heard[PEER_HELLO_BYTES];
+    uint8_t heard[PEER_HELLO_BYTES + 1 + PEER_NOTICE_BYTES_MAX]; /* their hello, then their refusal */
     size_t heard_size;
 };
 
@@ -89,6 +93,7 @@ static void stream_end(struct target *target)
     struct notice_stream *stream = target->stream;
     if (stream != NULL) {
         target->stream = NULL;
+        target->reached = target->reached || stream->sent;
         stream_close(stream->stream);
     }
 }
@@ -141,15 +146,33 @@ static void tell_end(struct notice_stream *stream)
     }
 }
 
-/* Any byte behind their hello is a refusal. */
+/* Any byte behind their hello is a refusal, which may bring a notice. @return whether a part is still to come. */
+static bool take_refusal(struct notice_stream *stream)
+{
+    const struct peer_callbacks *callbacks = &stream->link->callbacks;
+    const uint8_t *refusal = stream->heard + PEER_HELLO_BYTES;
+    size_t size = stream->heard_size - PEER_HELLO_BYTES;
+    if (!stream->sent || refusal[0] != PEER_REFUSED_WITH_NOTICE) {
+        return false;
+    }
+    size_t length = size < 1 + PEER_LENGTH_BYTES ? 0 : get_u32(refusal + 1);
+    if (size < 1 + PEER_LENGTH_BYTES + length) {
+        return length <= LINK_NOTICE_BYTES_MAX;
+    }
+    (void)callbacks->receive(callbacks->ctx, 0, refusal + 1 + PEER_LENGTH_BYTES, length);
+    return false;
+}
+
 static void on_received(void *ctx, const uint8_t *data, size_t size)
 {
     struct notice_stream *stream = ctx;
-    bool goes_on = size <= PEER_HELLO_BYTES - stream->heard_size;
+    bool goes_on = size <= sizeof stream->heard - stream->heard_size;
     if (goes_on) {
         memcpy(stream->heard + stream->heard_size, data, size);
         stream->heard_size += size;
-        goes_on = stream->heard_size < PEER_HELLO_BYTES || (is_welcome(stream) && send_notice(stream));
+    }
+    if (goes_on && stream->heard_size >= PEER_HELLO_BYTES) {
+        goes_on = stream->heard_size > PEER_HELLO_BYTES ? take_refusal(stream) : is_welcome(stream) && send_notice(stream);
     }
     if (!goes_on) {
         stream_end(stream->target);
@@ -207,6 +230,11 @@ static void on_looked_up(uv_getaddrinfo_t *lookup, int status, struct addrinfo *
     notices->looking_up = false;
     if (!notices->ended) {
         target->state = TARGET_RESTS;
+        target->was_looked_up = true;
+        target->addresses_count = 0;
+        for (const struct addrinfo *at = status == 0 ? found : NULL; at != NULL; at = at->ai_next) {
+            target->addresses_count++;
+        }
         if (status == 0) {
             const struct addrinfo *chosen = peer_address_choose(found, target->choice++);
             struct sockaddr_storage address = {0};
@@ -228,6 +256,7 @@ static bool look_up(struct peer_notices *notices, struct target *target)
         peer_address_split(target->notice.address, host, sizeof host, port, sizeof port) &&
         uv_getaddrinfo(notices->owner->loop, &notices->lookup, on_looked_up, host, port, &hints) == 0;
     target->state = notices->looking_up ? TARGET_LOOKED_UP : TARGET_RESTS;
+    target->was_looked_up = target->was_looked_up || !notices->looking_up;
     return notices->looking_up;
 }
 
@@ -261,6 +290,20 @@ static void notices_end(struct peer_notices *notices)
         stream_end(&notices->targets[i]);
     }
     uv_close((uv_handle_t *)&notices->timer, on_timer_closed);
+}
+
+/* O4 */
+bool peer_notices_tried(const struct peer_link *link)
+{
+    const struct peer_notices *notices = link->notices;
+    for (unsigned i = 0; notices != NULL && i < notices->count; i++) {
+        const struct target *target = &notices->targets[i];
+        unsigned failures = target->choice - (target->stream != NULL);
+        if (!target->reached && (!target->was_looked_up || failures < target->addresses_count)) {
+            return false;
+        }
+    }
+    return true;
 }
 
 void peer_notices_set(struct peer_link *link, const struct link_notice *notices, unsigned count)

@@ -71,6 +71,7 @@ struct cluster_node {
     unsigned restores_alive; /* states that were neither freed nor given up */
     struct link_notice notices[LINK_NOTICES_MAX]; /* what it sends as the leader of a formation that replaced another one */
     unsigned notices_count;
+    bool notices_under_way; /* the test has not delivered them yet */
     uint8_t answer[LINK_NOTICE_BYTES_MAX]; /* the last notice by which it answered an introduction */
     size_t answer_size;
     uint64_t slice_at_ms; /* the last slice of its image */

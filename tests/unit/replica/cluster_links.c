@@ -76,7 +76,13 @@ static void link_answer(struct link *link, const void *notice, size_t size)
     node->answer_size = size;
 }
 
-const struct link_ops cluster_link_ops = {link_send, link_queued_bytes, link_set_peer, link_set_notices, link_answer};
+static bool link_notices_tried(const struct link *link)
+{
+    return !node_of((struct link *)(uintptr_t)link)->notices_under_way;
+}
+
+const struct link_ops cluster_link_ops = {link_send,        link_queued_bytes, link_set_peer,
+                                          link_set_notices, link_answer,       link_notices_tried};
 
 void cluster_stream_drop(struct cluster_node *from, struct cluster_stream *stream)
 {

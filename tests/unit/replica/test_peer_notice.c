@@ -153,6 +153,25 @@ static void a_refusal_can_have_a_notice(void **state)
     close_pair(&fixture);
 }
 
+/* peer_notice O4 */
+static void a_notice_is_tried_when_its_answer_has_come(void **state)
+{
+    struct fixture fixture;
+    (void)state;
+    open_pair(&fixture, 0, CLUSTER);
+    RUN_UNTIL(&fixture, fixture.a.ups == 1 && fixture.b.ups == 1);
+    struct link *link = fixture.a.link;
+    const struct link_notice notices[2] = {notice_to("", 1), notice_to("127.0.0.1", peer_link_port(fixture.b.link))};
+    fixture.b.refuse_next = true;
+    fixture.b.answer_next = "rival";
+    link->ops->set_notices(link, notices, 2);
+    RUN_UNTIL(&fixture, link->ops->notices_tried(link));
+    assert_int_equal(fixture.a.frames, 1);
+    assert_int_equal(fixture.a.bytes, 5);
+    assert_int_equal(fixture.a.last_from, 0);
+    close_pair(&fixture);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -160,6 +179,7 @@ int main(void)
         cmocka_unit_test(a_notice_reaches_whoever_listens_there),
         cmocka_unit_test(who_ends_by_it_costs_one_line_and_who_is_not_there_none),
         cmocka_unit_test(a_refusal_can_have_a_notice),
+        cmocka_unit_test(a_notice_is_tried_when_its_answer_has_come),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
