@@ -6,7 +6,8 @@
  *       X(uint, ttl_ms, 1)
  *   FIELDS(lock_extend, struct proto_lock_extend, LOCK_EXTEND)
  *
- * defines count_lock_extend(), pack_lock_extend() and take_lock_extend().
+ * defines count_lock_extend(), pack_lock_extend() and take_lock_extend(). The body of a request has
+ * BODY(lock_extend, LOCK_EXTEND) instead, which also defines strings_lock_extend().
  *
  * Invariants
  *  F1  The order of a table is the order on the wire. A new field goes to the end, with the protocol version that adds
@@ -101,6 +102,32 @@ uint32_t list_open(struct field_reader *reader, uint32_t max);
 #define TAKE_status(member) m->member = (enum proto_status)cursor_uint32(&r->cursor)
 #define TAKE_secret(member) take_secret(&r->cursor, m->member)
 
+/* What a field of a request's body points to: `s` is a struct string_copier. A type without a line
+ * here does not compile, so no copy of a request keeps a pointer into its caller's memory. */
+#define STRINGS_uint(member)
+#define STRINGS_uint32(member)
+#define STRINGS_mode(member)
+#define STRINGS_flag(member)
+#define STRINGS_text(member)     string_copy(s, &m->member)
+#define STRINGS_binary(member)   string_copy(s, &m->member)
+#define STRINGS_optional(member) string_copy(s, &m->member)
+
+struct string_copier {
+    uint8_t *memory; /* NULL: only add up the sizes */
+    size_t size;
+};
+
+static inline void string_copy(struct string_copier *copier, struct proto_bytes *string)
+{
+    if (copier->memory != NULL) {
+        if (string->size > 0) {
+            memcpy(copier->memory + copier->size, string->data, string->size);
+        }
+        string->data = copier->memory + copier->size;
+    }
+    copier->size += string->size;
+}
+
 /* Exactly PROTO_SECRET_BYTES. */
 void take_secret(struct cursor *cursor, uint8_t *ret_secret);
 
@@ -130,6 +157,36 @@ void take_secret(struct cursor *cursor, uint8_t *ret_secret);
     static void take_##name(struct field_reader *r, structure *m)                         \
     {                                                                                     \
         TABLE(TAKE_FIELD)                                                                 \
+    }
+
+#define STRINGS_FIELD(type, member, since) STRINGS_##type(member);
+
+/* The body of the operation whose column `function` is `name`. */
+#define BODY(name, TABLE)                                                       \
+    FIELDS(name, struct proto_##name, TABLE)                                    \
+    static void strings_##name(struct string_copier *s, struct proto_##name *m) \
+    {                                                                           \
+        (void)s, (void)m;                                                       \
+        TABLE(STRINGS_FIELD)                                                    \
+    }
+
+#define NO_BODY(name)                                                                \
+    static uint32_t count_##name(uint64_t version)                                   \
+    {                                                                                \
+        (void)version;                                                               \
+        return 0;                                                                    \
+    }                                                                                \
+    static void pack_##name(struct proto_buffer *p, uint64_t version, const void *m) \
+    {                                                                                \
+        (void)p, (void)version, (void)m;                                             \
+    }                                                                                \
+    static void take_##name(struct field_reader *r, void *m)                         \
+    {                                                                                \
+        (void)r, (void)m;                                                            \
+    }                                                                                \
+    static void strings_##name(struct string_copier *s, void *m)                     \
+    {                                                                                \
+        (void)s, (void)m;                                                            \
     }
 
 /* Rows within a reply: pack_rows_NAME() and take_rows_NAME() for the list `member` of `structure`, which has `count`

@@ -210,6 +210,13 @@ struct proto_request {
     struct proto_ack_ranges ack_ranges; /* SESSION only, version 2: nor will these, above the floor; without id */
 };
 
+/* Its key or prefix; empty if it has none. */
+struct proto_bytes proto_request_key(const struct proto_request *request);
+/* The size of all strings and byte fields in its body. */
+size_t proto_request_strings_size(const struct proto_request *request);
+/* Copy them to `memory`, which has that size, and point the request to the copies. */
+void proto_request_copy_strings(struct proto_request *request, uint8_t *memory);
+
 /* ---- replies ---- */
 
 struct proto_holder {

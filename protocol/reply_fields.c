@@ -293,44 +293,14 @@ enum reply_shape reply_shape_of(enum proto_kind kind, enum proto_status status)
     if (status != PROTO_STATUS_OK) {
         return REPLY_REFUSAL;
     }
-    switch ((int)kind) {
-    case PROTO_SESSION_OPEN:
-    case PROTO_SESSION_RENEW:
-        return REPLY_SESSION;
-    case PROTO_LOCK_ACQUIRE:
-    case PROTO_LOCK_EXTEND:
-        return REPLY_GRANT;
-    case PROTO_LOCK_RELEASE:
-        return REPLY_RELEASE;
-    case PROTO_FORCE_RELEASE:
-    case PROTO_SESSION_KILL:
-        return REPLY_COUNT;
-    case PROTO_LOCK_GET:
-        return REPLY_LOCK;
-    case PROTO_LOCK_LIST:
-        return REPLY_LOCK_LIST;
-    case PROTO_SESSION_GET:
-    case PROTO_SESSION_LIST:
-        return REPLY_SESSION_LIST;
-    case PROTO_REQUEST_GET:
-        return REPLY_REQUEST;
-    case PROTO_ACCESS_GET:
-        return REPLY_ACCESS;
-    case PROTO_IDENTITY_LIST:
-        return REPLY_IDENTITY_LIST;
-    case PROTO_CLUSTER_STATUS:
-        return REPLY_CLUSTER;
-    case PROTO_CLUSTER_UPGRADE:
-        return REPLY_UPGRADE;
-    case PROTO_CLUSTER_CHANGE:
-        return REPLY_CHANGE;
-    case PROTO_NODE_METRICS:
-        return REPLY_METRICS;
-    case PROTO_CLUSTER_BACKUP:
-        return REPLY_BACKUP;
-    default:
-        return REPLY_NOTHING;
+    switch (kind) {
+#define X(number, enum_name, name, function, sent_by, served_by, since, key, right, hold, repeat, leader, reply) \
+    case PROTO_##enum_name:                                                                                      \
+        return REPLY_##reply;
+        PROTO_OPERATIONS(X)
+#undef X
     }
+    return REPLY_NOTHING; /* the reply names no operation */
 }
 
 uint32_t reply_fields_count(enum reply_shape shape, uint64_t version)

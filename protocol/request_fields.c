@@ -53,10 +53,10 @@ FIELDS(session_trailer, struct proto_request, SESSION_TRAILER)
     X(uint, ttl_ms, 1)        \
     X(uint, lock_delay_ms, 1) \
     X(uint, resume_id, 1)
-FIELDS(session_open, struct proto_session_open, SESSION_OPEN)
+BODY(session_open, SESSION_OPEN)
 
 #define SESSION_RENEW(X) X(uint, ttl_ms, 1)
-FIELDS(session_renew, struct proto_session_renew, SESSION_RENEW)
+BODY(session_renew, SESSION_RENEW)
 
 #define LOCK_ACQUIRE(X)   \
     X(text, key, 1)       \
@@ -67,69 +67,69 @@ FIELDS(session_renew, struct proto_session_renew, SESSION_RENEW)
     X(flag, reentrant, 1) \
     X(uint, ttl_ms, 1)    \
     X(optional, value, 1)
-FIELDS(lock_acquire, struct proto_lock_acquire, LOCK_ACQUIRE)
+BODY(lock_acquire, LOCK_ACQUIRE)
 
 #define LOCK_EXTEND(X) \
     X(text, key, 1)    \
     X(uint, token, 1)  \
     X(uint, ttl_ms, 1)
-FIELDS(lock_extend, struct proto_lock_extend, LOCK_EXTEND)
+BODY(lock_extend, LOCK_EXTEND)
 
 #define LOCK_RELEASE(X) \
     X(text, key, 1)     \
     X(uint, token, 1)   \
     X(flag, all, 1)
-FIELDS(lock_release, struct proto_lock_release, LOCK_RELEASE)
+BODY(lock_release, LOCK_RELEASE)
 
 #define LOCK_CANCEL(X) X(uint, target_id, 1)
-FIELDS(lock_cancel, struct proto_lock_cancel, LOCK_CANCEL)
+BODY(lock_cancel, LOCK_CANCEL)
 
 #define LOCK_SET_VALUE(X) \
     X(text, key, 1)       \
     X(uint, token, 1)     \
     X(binary, value, 1)
-FIELDS(lock_set_value, struct proto_lock_set_value, LOCK_SET_VALUE)
+BODY(lock_set_value, LOCK_SET_VALUE)
 
 #define LOCK_GET(X) X(text, key, 1)
-FIELDS(lock_get, struct proto_lock_get, LOCK_GET)
+BODY(lock_get, LOCK_GET)
 
 #define LOCK_LIST(X)   \
     X(text, prefix, 1) \
     X(text, after, 1)  \
     X(uint32, max, 1)
-FIELDS(lock_list, struct proto_lock_list, LOCK_LIST)
+BODY(lock_list, LOCK_LIST)
 
 #define SESSION_GET(X) X(uint, session_id, 1)
-FIELDS(session_get, struct proto_session_get, SESSION_GET)
+BODY(session_get, SESSION_GET)
 
 #define SESSION_LIST(X)  \
     X(uint, after_id, 1) \
     X(uint32, max, 1)
-FIELDS(session_list, struct proto_session_list, SESSION_LIST)
+BODY(session_list, SESSION_LIST)
 
 #define FENCE_CHECK(X) \
     X(text, key, 1)    \
     X(uint, fence, 1)
-FIELDS(fence_check, struct proto_fence_check, FENCE_CHECK)
+BODY(fence_check, FENCE_CHECK)
 
 #define REQUEST_GET(X)     \
     X(uint, session_id, 1) \
     X(uint, request_id, 1)
-FIELDS(request_get, struct proto_request_get, REQUEST_GET)
+BODY(request_get, REQUEST_GET)
 
 #define FORCE_RELEASE(X) \
     X(text, key, 1)      \
     X(uint, token, 1)    \
     X(text, reason, 1)
-FIELDS(force_release, struct proto_force_release, FORCE_RELEASE)
+BODY(force_release, FORCE_RELEASE)
 
 #define SESSION_KILL(X)    \
     X(uint, session_id, 1) \
     X(text, reason, 1)
-FIELDS(session_kill, struct proto_session_kill, SESSION_KILL)
+BODY(session_kill, SESSION_KILL)
 
 #define CLUSTER_TRANSFER(X) X(uint, node_id, 1)
-FIELDS(cluster_transfer, struct proto_cluster_transfer, CLUSTER_TRANSFER)
+BODY(cluster_transfer, CLUSTER_TRANSFER)
 
 static void pack_skip(struct proto_buffer *p, const struct proto_cluster_upgrade *upgrade)
 {
@@ -147,12 +147,13 @@ static void take_skip(struct field_reader *r, struct proto_cluster_upgrade *upgr
 }
 #define PACK_skip(member) pack_skip(p, m)
 #define TAKE_skip(member) take_skip(r, m)
+#define STRINGS_skip(member)
 
 #define CLUSTER_UPGRADE(X) \
     X(uint, level, 2)      \
     X(skip, skip, 2)       \
     X(flag, raise_fences, 2)
-FIELDS(cluster_upgrade, struct proto_cluster_upgrade, CLUSTER_UPGRADE)
+BODY(cluster_upgrade, CLUSTER_UPGRADE)
 
 #define CLUSTER_CHANGE(X)   \
     X(uint, node_id, 2)      \
@@ -160,18 +161,18 @@ FIELDS(cluster_upgrade, struct proto_cluster_upgrade, CLUSTER_UPGRADE)
     X(uint, change, 2)       \
     X(text, peer_address, 2) \
     X(text, client_address, 2)
-FIELDS(cluster_change, struct proto_cluster_change, CLUSTER_CHANGE)
+BODY(cluster_change, CLUSTER_CHANGE)
 
 #define CLUSTER_BACKUP(X) \
     X(uint, index, 2)     \
     X(uint, offset, 2)
-FIELDS(cluster_backup, struct proto_cluster_backup, CLUSTER_BACKUP)
+BODY(cluster_backup, CLUSTER_BACKUP)
 
 #define ACCESS_APPLY(X) \
     X(uint, version, 2) \
     X(flag, observe, 2) \
     X(binary, rules, 2)
-FIELDS(access_apply, struct proto_access_apply, ACCESS_APPLY)
+BODY(access_apply, ACCESS_APPLY)
 
 #define ACCESS_PASSWORD(X)  \
     X(uint, version, 2)     \
@@ -179,80 +180,82 @@ FIELDS(access_apply, struct proto_access_apply, ACCESS_APPLY)
     X(uint, password_id, 2) \
     X(binary, digest, 2)    \
     X(uint, keep_old_ms, 2)
-FIELDS(access_password, struct proto_access_password, ACCESS_PASSWORD)
+BODY(access_password, ACCESS_PASSWORD)
 
 #define IDENTITY_LIST(X) \
     X(text, after, 2)    \
     X(uint32, max, 2)
-FIELDS(identity_list, struct proto_identity_list, IDENTITY_LIST)
+BODY(identity_list, IDENTITY_LIST)
 
-/* ---- the operations that have a body ---- */
+NO_BODY(session_close)
+NO_BODY(cluster_status)
+NO_BODY(ping)
+NO_BODY(node_metrics)
+NO_BODY(access_get)
+NO_BODY(epoch_raise)
 
-#define BODIES(X)                         \
-    X(SESSION_OPEN, session_open)         \
-    X(SESSION_RENEW, session_renew)       \
-    X(LOCK_ACQUIRE, lock_acquire)         \
-    X(LOCK_EXTEND, lock_extend)           \
-    X(LOCK_RELEASE, lock_release)         \
-    X(LOCK_CANCEL, lock_cancel)           \
-    X(LOCK_SET_VALUE, lock_set_value)     \
-    X(LOCK_GET, lock_get)                 \
-    X(LOCK_LIST, lock_list)               \
-    X(SESSION_GET, session_get)           \
-    X(SESSION_LIST, session_list)         \
-    X(FENCE_CHECK, fence_check)           \
-    X(REQUEST_GET, request_get)           \
-    X(FORCE_RELEASE, force_release)       \
-    X(SESSION_KILL, session_kill)         \
-    X(ACCESS_APPLY, access_apply)         \
-    X(ACCESS_PASSWORD, access_password)   \
-    X(IDENTITY_LIST, identity_list)       \
-    X(CLUSTER_TRANSFER, cluster_transfer) \
-    X(CLUSTER_UPGRADE, cluster_upgrade)   \
-    X(CLUSTER_CHANGE, cluster_change)     \
-    X(CLUSTER_BACKUP, cluster_backup)
+/* ---- by operation: every member of the union begins at `body` ---- */
 
 uint32_t request_fields_count(enum proto_kind kind, uint64_t version)
 {
-    switch ((int)kind) {
-#define X(enum_name, member) \
-    case PROTO_##enum_name:  \
-        return count_##member(version);
-        BODIES(X)
+    switch (kind) {
+#define X(number, enum_name, name, function, ...) \
+    case PROTO_##enum_name:                       \
+        return count_##function(version);
+        PROTO_OPERATIONS(X)
 #undef X
-    default:
-        LOCKSTEP_ASSERT(proto_operation_find((uint64_t)kind) != NULL);
-        return 0;
     }
+    LOCKSTEP_ASSERT(!"the kind of an operation");
+    return 0;
 }
 
 void request_fields_pack(struct proto_buffer *buffer, enum proto_kind kind, uint64_t version,
                          const union proto_request_body *body)
 {
-    switch ((int)kind) {
-#define X(enum_name, member)                           \
-    case PROTO_##enum_name:                            \
-        pack_##member(buffer, version, &body->member); \
+    switch (kind) {
+#define X(number, enum_name, name, function, ...)             \
+    case PROTO_##enum_name:                                   \
+        pack_##function(buffer, version, (const void *)body); \
         break;
-        BODIES(X)
+        PROTO_OPERATIONS(X)
 #undef X
-    default:
-        break;
     }
 }
 
 void request_fields_take(struct field_reader *reader, enum proto_kind kind, union proto_request_body *body)
 {
-    switch ((int)kind) {
-#define X(enum_name, member)                  \
-    case PROTO_##enum_name:                   \
-        take_##member(reader, &body->member); \
+    switch (kind) {
+#define X(number, enum_name, name, function, ...) \
+    case PROTO_##enum_name:                       \
+        take_##function(reader, (void *)body);    \
         break;
-        BODIES(X)
+        PROTO_OPERATIONS(X)
 #undef X
-    default:
-        break;
     }
+}
+
+static size_t copy_strings(enum proto_kind kind, union proto_request_body *body, struct string_copier copier)
+{
+    switch (kind) {
+#define X(number, enum_name, name, function, ...)  \
+    case PROTO_##enum_name:                        \
+        strings_##function(&copier, (void *)body); \
+        break;
+        PROTO_OPERATIONS(X)
+#undef X
+    }
+    return copier.size;
+}
+
+size_t proto_request_strings_size(const struct proto_request *request)
+{
+    union proto_request_body body = request->body;
+    return copy_strings(request->kind, &body, (struct string_copier){.memory = NULL});
+}
+
+void proto_request_copy_strings(struct proto_request *request, uint8_t *memory)
+{
+    (void)copy_strings(request->kind, &request->body, (struct string_copier){.memory = memory});
 }
 
 /* ---- headers ---- */

@@ -243,9 +243,10 @@ static bool check_password(const struct proto_access_password *password, struct 
            check_range("keep_old_ms", password->keep_old_ms, 0, PROTO_WAIT_MS_MAX, error);
 }
 
+/* No default: a new operation does not compile until it is here. */
 static bool check_body(enum proto_kind kind, const union proto_request_body *body, struct proto_error *error)
 {
-    switch ((int)kind) {
+    switch (kind) {
     case PROTO_SESSION_OPEN:
         return check_open(&body->session_open, error);
     case PROTO_SESSION_RENEW:
@@ -286,9 +287,19 @@ static bool check_body(enum proto_kind kind, const union proto_request_body *bod
         return check_cluster_change(&body->cluster_change, error);
     case PROTO_CLUSTER_BACKUP:
         return check_range("index", body->cluster_backup.index, 1, UINT64_MAX, error);
-    default:
-        return true;
+    case PROTO_SESSION_CLOSE:
+    case PROTO_LOCK_CANCEL:
+    case PROTO_SESSION_GET:
+    case PROTO_REQUEST_GET:
+    case PROTO_CLUSTER_STATUS:
+    case PROTO_CLUSTER_TRANSFER:
+    case PROTO_PING:
+    case PROTO_NODE_METRICS:
+    case PROTO_ACCESS_GET:
+    case PROTO_EPOCH_RAISE:
+        break; /* every value is allowed */
     }
+    return true;
 }
 
 /* ---- requests ---- */

@@ -25,7 +25,7 @@ static void execute(struct fsm *fsm, const struct call *call, struct answer *ret
         return;
 #define X_QUERY(enum_name, function)
 #define X_LOCAL(enum_name, function)
-#define X(kind, enum_name, name, function, sent_by, served_by, since) X_##served_by(enum_name, function)
+#define X(kind, enum_name, name, function, sent_by, served_by, since, ...) X_##served_by(enum_name, function)
     switch (call->command->kind) {
         PROTO_OPERATIONS(X)
     default:

@@ -309,7 +309,7 @@ uint64_t fsm_query(const struct fsm *fsm, struct cluster_time as_of, const struc
 #define X_QUERY(enum_name, function) \
     case PROTO_##enum_name:          \
         return query_##function(fsm, request, rows, ret_reply);
-#define X(kind, enum_name, name, function, sent_by, served_by, since) X_##served_by(enum_name, function)
+#define X(kind, enum_name, name, function, sent_by, served_by, since, ...) X_##served_by(enum_name, function)
     switch (request->kind) {
         PROTO_OPERATIONS(X)
     default:

@@ -175,28 +175,8 @@ void request_orphan(struct core *core, struct request *request)
 
 struct proto_bytes request_key(const struct request *request)
 {
-    const union proto_request_body *body = &request->message.body;
     LOCKSTEP_ASSERT(request->body != NULL);
-    switch ((int)request->message.kind) {
-    case PROTO_LOCK_ACQUIRE:
-        return body->lock_acquire.key;
-    case PROTO_LOCK_EXTEND:
-        return body->lock_extend.key;
-    case PROTO_LOCK_RELEASE:
-        return body->lock_release.key;
-    case PROTO_LOCK_SET_VALUE:
-        return body->lock_set_value.key;
-    case PROTO_LOCK_GET:
-        return body->lock_get.key;
-    case PROTO_LOCK_LIST:
-        return body->lock_list.prefix;
-    case PROTO_FENCE_CHECK:
-        return body->fence_check.key;
-    case PROTO_FORCE_RELEASE:
-        return body->force_release.key;
-    default:
-        return proto_text("");
-    }
+    return proto_request_key(&request->message);
 }
 
 bool request_is_of_admin(const struct request *request)
@@ -260,14 +240,6 @@ bool request_is_renewal(const struct request *request)
 
 bool request_keeps_or_returns(const struct request *request)
 {
-    switch ((int)request->message.kind) {
-    case PROTO_SESSION_RENEW:
-    case PROTO_SESSION_CLOSE:
-    case PROTO_LOCK_EXTEND:
-    case PROTO_LOCK_RELEASE:
-    case PROTO_LOCK_CANCEL:
-        return true;
-    default:
-        return request->keeps; /* a session.open that resumes */
-    }
+    /* `keeps` is also set for a session.open that resumes. */
+    return request->keeps || proto_operation_keeps_or_returns(proto_operation_find(request->message.kind));
 }

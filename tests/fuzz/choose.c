@@ -46,7 +46,7 @@ uint64_t choose_ms(struct input *input, uint64_t min, uint64_t max)
 enum proto_kind choose_kind(struct input *input)
 {
     static const enum proto_kind kinds[] = {
-#define X(kind, enum_name, name, function, sent_by, served_by, since) PROTO_##enum_name,
+#define X(kind, enum_name, name, function, sent_by, served_by, since, ...) PROTO_##enum_name,
         PROTO_OPERATIONS(X)
 #undef X
     };

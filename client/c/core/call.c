@@ -68,114 +68,43 @@ static void insert_ready(struct lsc_core *core, struct lsc_call *call)
 /* The list of a call that was never sent. */
 static enum call_place list_of_new(const struct lsc_call *call)
 {
-    switch (call->request.kind) {
-    case PROTO_LOCK_EXTEND:
-    case PROTO_LOCK_SET_VALUE:
+    if (lsc_call_changes_grant(call)) {
         return CALL_CHANGE;
-    case PROTO_LOCK_RELEASE:
-        return CALL_RELEASE;
-    case PROTO_LOCK_CANCEL:
-        return CALL_CANCEL;
-    default:
-        return call->in_session ? CALL_ACQUIRE : lsc_call_any_node(call) ? CALL_LOCAL : CALL_QUERY;
     }
+    if (call->request.kind == PROTO_LOCK_CANCEL) {
+        return CALL_CANCEL;
+    }
+    if (call->operation->hold == PROTO_HOLD_RETURNS && call->operation->key != PROTO_KEY_NONE) {
+        return CALL_RELEASE;
+    }
+    return call->in_session ? CALL_ACQUIRE : lsc_call_any_node(call) ? CALL_LOCAL : CALL_QUERY;
 }
 
 /* ---- making one ---- */
 
-enum { TEXTS_MAX = 2 };
-
-/* The strings in a request's body. @return how many. */
-static unsigned texts_of(enum proto_kind kind, union proto_request_body *body, struct proto_bytes *texts[TEXTS_MAX])
-{
-    struct proto_bytes *first = NULL;
-    struct proto_bytes *second = NULL;
-    switch (kind) {
-    case PROTO_SESSION_OPEN:
-        first = &body->session_open.owner;
-        break;
-    case PROTO_LOCK_ACQUIRE:
-        first = &body->lock_acquire.key;
-        second = &body->lock_acquire.value;
-        break;
-    case PROTO_LOCK_EXTEND:
-        first = &body->lock_extend.key;
-        break;
-    case PROTO_LOCK_RELEASE:
-        first = &body->lock_release.key;
-        break;
-    case PROTO_LOCK_SET_VALUE:
-        first = &body->lock_set_value.key;
-        second = &body->lock_set_value.value;
-        break;
-    case PROTO_LOCK_GET:
-        first = &body->lock_get.key;
-        break;
-    case PROTO_LOCK_LIST:
-        first = &body->lock_list.prefix;
-        second = &body->lock_list.after;
-        break;
-    case PROTO_FENCE_CHECK:
-        first = &body->fence_check.key;
-        break;
-    case PROTO_FORCE_RELEASE:
-        first = &body->force_release.key;
-        second = &body->force_release.reason;
-        break;
-    case PROTO_SESSION_KILL:
-        first = &body->session_kill.reason;
-        break;
-    case PROTO_ACCESS_APPLY:
-        first = &body->access_apply.rules;
-        break;
-    case PROTO_ACCESS_PASSWORD:
-        first = &body->access_password.identity;
-        second = &body->access_password.digest;
-        break;
-    case PROTO_IDENTITY_LIST:
-        first = &body->identity_list.after;
-        break;
-    default:
-        break; /* no strings */
-    }
-    texts[0] = first;
-    texts[1] = second;
-    return (first != NULL ? 1U : 0U) + (second != NULL ? 1U : 0U);
-}
+/* A call of kind 0 is never sent. It waits until the session is open (requests.c). */
+static const struct proto_operation no_operation = {
+    .name = "", .repeat = PROTO_REPEAT_YES, .leader = PROTO_LEADER_ALWAYS};
 
 struct lsc_call *lsc_call_create(struct lsc_core *core, struct boot_time now, const struct proto_request *request,
                                  struct lsc_grant *grant)
 {
-    union proto_request_body body = request->body;
-    struct proto_bytes *texts[TEXTS_MAX];
-    unsigned count = texts_of(request->kind, &body, texts);
-    size_t size = 0;
-    for (unsigned i = 0; i < count; i++) {
-        size += texts[i]->size;
-    }
-    struct lsc_call *call = malloc(sizeof(*call) + size);
+    struct lsc_call *call = malloc(sizeof(*call) + proto_request_strings_size(request));
     if (call == NULL) {
         return NULL;
     }
-    const struct proto_operation *operation = proto_operation_find(request->kind);
+    const struct proto_operation *operation = request->kind == 0 ? &no_operation : proto_operation_find(request->kind);
     *call = (struct lsc_call){
-        .request = {.kind = request->kind, .stale = request->stale, .body = body},
-        .in_session = operation != NULL && operation->sent_by == PROTO_SESSION,
+        .request = {.kind = request->kind, .stale = request->stale, .body = request->body},
+        .operation = operation,
+        .in_session = operation->sent_by == PROTO_SESSION,
         .begun = now,
         .begun_after = core->answers_count,
         .due = boot_after(now, core->config.request_timeout_ms),
         .limited_since = BOOT_NEVER,
         .grant = grant,
     };
-    (void)texts_of(request->kind, &call->request.body, texts);
-    uint8_t *at = call->bytes;
-    for (unsigned i = 0; i < count; i++) {
-        if (texts[i]->size > 0) {
-            memcpy(at, texts[i]->data, texts[i]->size);
-        }
-        texts[i]->data = at;
-        at += texts[i]->size;
-    }
+    proto_request_copy_strings(&call->request, call->bytes);
     if (grant != NULL) {
         grant->references++;
     }
@@ -184,12 +113,14 @@ struct lsc_call *lsc_call_create(struct lsc_core *core, struct boot_time now, co
 
 bool lsc_call_any_node(const struct lsc_call *call)
 {
-    const struct proto_operation *operation = proto_operation_find(call->request.kind);
-    bool leader_only = call->request.kind == PROTO_CLUSTER_TRANSFER || call->request.kind == PROTO_CLUSTER_CHANGE;
-    if (operation == NULL || leader_only) {
-        return false;
-    }
-    return operation->served_by == PROTO_LOCAL || (operation->served_by == PROTO_QUERY && call->request.stale);
+    return !proto_operation_needs_leader(call->operation, call->request.stale);
+}
+
+bool lsc_call_changes_grant(const struct lsc_call *call)
+{
+    const struct proto_operation *operation = call->operation;
+    return operation->key != PROTO_KEY_NONE &&
+           (operation->hold == PROTO_HOLD_KEEPS || operation->hold == PROTO_HOLD_CHANGES);
 }
 
 void lsc_call_begin(struct lsc_core *core, struct lsc_call *call)
@@ -321,7 +252,7 @@ void lsc_calls_fail_unsent(struct lsc_core *core, int result, const char *detail
 /* It may have been executed before the session ended. Of all that may have been, a value alone outlasts that. */
 static bool may_outlast_session(const struct lsc_call *call)
 {
-    return call->request.kind == PROTO_LOCK_SET_VALUE && (call->place == CALL_SENT || call->ambiguous);
+    return call->operation->hold == PROTO_HOLD_CHANGES && (call->place == CALL_SENT || call->ambiguous);
 }
 
 /* call_due E4. Not if an administrator has ended the session, who wanted just that. */
@@ -438,8 +369,7 @@ uint64_t lsc_calls_floor(const struct lsc_core *core)
 
 unsigned lsc_call_window(const struct lsc_call *call)
 {
-    bool makes_room = call->request.kind == PROTO_LOCK_RELEASE || call->request.kind == PROTO_LOCK_CANCEL ||
-                      call->request.kind == PROTO_SESSION_CLOSE;
+    bool makes_room = call->operation->hold == PROTO_HOLD_RETURNS;
     return makes_room ? CALL_WINDOW_URGENT : CALL_WINDOW_MAX;
 }
 
@@ -508,14 +438,9 @@ void lsc_call_delay(struct lsc_core *core, struct boot_time now, struct lsc_call
 /* Whether sending it twice does what sending it once does (client_core K5). */
 static bool is_repeatable(const struct lsc_call *call)
 {
-    const struct proto_operation *operation = proto_operation_find(call->request.kind);
-    if (operation == NULL || operation->sent_by != PROTO_ADMIN) {
-        return true; /* by its request id, by the session's secret, or because it changes nothing */
-    }
-    return call->request.kind == PROTO_SESSION_KILL || call->request.kind == PROTO_CLUSTER_UPGRADE ||
-           call->request.kind == PROTO_CLUSTER_CHANGE || operation->served_by == PROTO_QUERY ||
-           call->request.kind == PROTO_ACCESS_APPLY || call->request.kind == PROTO_ACCESS_PASSWORD ||
-           (call->request.kind == PROTO_FORCE_RELEASE && call->request.body.force_release.token != 0);
+    enum proto_repeat repeat = call->operation->repeat;
+    return repeat == PROTO_REPEAT_YES ||
+           (repeat == PROTO_REPEAT_TOKEN && call->request.body.force_release.token != 0);
 }
 
 bool lsc_calls_are_repeatable(const struct lsc_core *core)

@@ -122,8 +122,7 @@ static bool may_have_opened(const struct lsc_core *core, const struct lsc_call *
 /* E2 */
 static void give_up(struct lsc_call *call)
 {
-    bool changes_grant = call->request.kind == PROTO_LOCK_EXTEND || call->request.kind == PROTO_LOCK_SET_VALUE;
-    if (changes_grant && !call->given_up) {
+    if (lsc_call_changes_grant(call) && !call->given_up) {
         call->given_up = true;
         call->grant->given_up++;
     }
@@ -132,9 +131,7 @@ static void give_up(struct lsc_call *call)
 static void time_out(struct lsc_core *core, struct boot_time now, struct lsc_call *call)
 {
     char detail[DETAIL_BYTES] = "";
-    bool changes = proto_operation_find(call->request.kind) == NULL ||
-                   proto_operation_find(call->request.kind)->served_by == PROTO_LOG ||
-                   call->request.kind == PROTO_CLUSTER_TRANSFER || call->request.kind == PROTO_CLUSTER_CHANGE;
+    bool changes = call->operation->leader == PROTO_LEADER_ALWAYS;
     bool maybe = changes && !call->waits_for_session && (call->ambiguous || call->place == CALL_SENT);
     bool unknown = maybe || may_have_opened(core, call);
     int result = unknown ? LOCKSTEP_UNKNOWN : reason_of(core, call, detail, sizeof(detail));

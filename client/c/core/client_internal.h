@@ -102,6 +102,7 @@ struct lsc_call {
     enum call_place place;
     uint64_t number;        /* in the order in which calls began */
     struct proto_request request; /* id 0: none given yet. Strings point into `bytes` */
+    const struct proto_operation *operation;
     bool in_session;        /* SESSION operations, and the wait for a session to be there */
     bool waits_for_session; /* nothing to send: ends when the session is open */
     bool verifies;          /* a query of verify.c */
@@ -425,6 +426,7 @@ unsigned lsc_call_window(const struct lsc_call *call);
 /* An id for a request that belongs to no session. */
 uint64_t lsc_other_id(struct lsc_core *core);
 bool lsc_call_any_node(const struct lsc_call *call);
+bool lsc_call_changes_grant(const struct lsc_call *call);
 
 /* call_due.c */
 void lsc_calls_expire(struct lsc_core *core, struct boot_time now);

@@ -25,9 +25,11 @@ struct need {
     bool is_prefix;
 };
 
-static struct need on_key(enum rules_verb verb, struct proto_bytes key)
+/* An operation without a key concerns all keys: it has the empty prefix. */
+static struct need on_key(enum rules_verb verb, const struct request *request)
 {
-    return (struct need){NEEDS_MATCH, verb, key, false};
+    bool is_prefix = proto_operation_find(request->message.kind)->key != PROTO_KEY_ONE;
+    return (struct need){NEEDS_MATCH, verb, request_key(request), is_prefix};
 }
 
 static struct need on_all_keys(enum rules_verb verb)
@@ -43,43 +45,45 @@ static struct need on_session(const struct core *core, const struct caller *call
     return is_own && !is_stranger ? (struct need){.kind = NEEDS_NOTHING} : on_all_keys(RULES_READ);
 }
 
-static struct need need_of(const struct core *core, const struct request *request)
+static struct need on_own(const struct core *core, const struct request *request)
 {
     const struct caller *caller = &request->connection->caller;
     const union proto_request_body *body = &request->message.body;
-    switch ((int)request->message.kind) {
-    case PROTO_PING:
-        return (struct need){.kind = NEEDS_NOTHING};
-    case PROTO_CLUSTER_STATUS:
-        return (struct need){.kind = caller->monitors ? NEEDS_NOTHING : NEEDS_SECTION};
-    case PROTO_NODE_METRICS:
-        return caller->monitors ? (struct need){.kind = NEEDS_NOTHING} : on_all_keys(RULES_READ);
-    case PROTO_SESSION_OPEN:
-        return (struct need){.kind = NEEDS_LOCK_RULE};
-    case PROTO_LOCK_ACQUIRE:
-    case PROTO_LOCK_SET_VALUE:
-        return on_key(RULES_LOCK, request_key(request));
-    case PROTO_LOCK_GET:
-    case PROTO_FENCE_CHECK:
-        return on_key(RULES_READ, request_key(request));
-    case PROTO_LOCK_LIST:
-        return (struct need){NEEDS_MATCH, RULES_READ, body->lock_list.prefix, true};
-    case PROTO_SESSION_GET:
+    if (request->message.kind == PROTO_SESSION_GET) {
         return on_session(core, caller, body->session_get.session_id);
-    case PROTO_REQUEST_GET:
-        if (caller->identity == NULL && caller->session_id != body->request_get.session_id) {
-            return on_all_keys(RULES_READ);
-        }
-        return on_session(core, caller, body->request_get.session_id);
-    case PROTO_SESSION_LIST:
-        return on_all_keys(RULES_READ);
-    case PROTO_FORCE_RELEASE:
-        return on_key(RULES_BREAK, request_key(request));
-    case PROTO_SESSION_KILL:
-        return on_all_keys(RULES_BREAK);
-    default:
-        return (struct need){.kind = NEEDS_ADMINISTRATOR};
     }
+    LOCKSTEP_ASSERT(request->message.kind == PROTO_REQUEST_GET);
+    if (caller->identity == NULL && caller->session_id != body->request_get.session_id) {
+        return on_all_keys(RULES_READ);
+    }
+    return on_session(core, caller, body->request_get.session_id);
+}
+
+static struct need need_of(const struct core *core, const struct request *request)
+{
+    const struct caller *caller = &request->connection->caller;
+    switch (proto_operation_find(request->message.kind)->right) {
+    case PROTO_RIGHT_NONE:
+        return (struct need){.kind = NEEDS_NOTHING};
+    case PROTO_RIGHT_LISTED:
+        return (struct need){.kind = caller->monitors ? NEEDS_NOTHING : NEEDS_SECTION};
+    case PROTO_RIGHT_MONITOR:
+        return caller->monitors ? (struct need){.kind = NEEDS_NOTHING} : on_all_keys(RULES_READ);
+    case PROTO_RIGHT_SOME_LOCK:
+        return (struct need){.kind = NEEDS_LOCK_RULE};
+    case PROTO_RIGHT_READ:
+        return on_key(RULES_READ, request);
+    case PROTO_RIGHT_LOCK:
+        return on_key(RULES_LOCK, request);
+    case PROTO_RIGHT_BREAK:
+        return on_key(RULES_BREAK, request);
+    case PROTO_RIGHT_OWN:
+        return on_own(core, request);
+    case PROTO_RIGHT_SECRET: /* no rule allows it: is_exempt() does */
+    case PROTO_RIGHT_ADMIN:
+        break;
+    }
+    return (struct need){.kind = NEEDS_ADMINISTRATOR};
 }
 
 /* A1, A2 */

@@ -5,15 +5,7 @@
 
 bool admission_needs_leader(const struct proto_request *message)
 {
-    switch (proto_operation_find(message->kind)->served_by) {
-    case PROTO_LOG:
-        return true;
-    case PROTO_QUERY:
-        return !message->stale;
-    case PROTO_LOCAL:
-        break;
-    }
-    return message->kind == PROTO_CLUSTER_TRANSFER || message->kind == PROTO_CLUSTER_CHANGE;
+    return proto_operation_needs_leader(proto_operation_find(message->kind), message->stale);
 }
 
 bool admission_route(struct core *core, struct request *request)

@@ -129,7 +129,7 @@ void scheduler_release(struct core *core, struct request *request)
 
 static bool changes_grant(const struct proto_request *message)
 {
-    return message->kind == PROTO_LOCK_SET_VALUE ||
+    return proto_operation_find(message->kind)->hold == PROTO_HOLD_CHANGES ||
            (message->kind == PROTO_LOCK_ACQUIRE && message->body.lock_acquire.reentrant);
 }
 
@@ -177,9 +177,9 @@ static bool must_follow(const struct request *request, const struct request *ear
 
 static void take_along(struct core *core, struct backlog *backlog, const struct request *request)
 {
-    enum proto_kind kind = request->message.kind;
-    bool ends_waits = kind == PROTO_LOCK_CANCEL || kind == PROTO_SESSION_CLOSE;
-    bool names_grant = kind == PROTO_LOCK_RELEASE || kind == PROTO_LOCK_EXTEND;
+    const struct proto_operation *operation = proto_operation_find(request->message.kind);
+    bool names_grant = operation->key != PROTO_KEY_NONE;
+    bool ends_waits = operation->hold == PROTO_HOLD_RETURNS && !names_grant;
     if (!ends_waits && !(names_grant && backlog->changes_count > 0)) {
         return;
     }

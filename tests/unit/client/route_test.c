@@ -515,6 +515,32 @@ static void a_query_of_the_leader_needs_no_session(void **state)
     world_expect_none(&world);
 }
 
+static void a_change_of_members_is_sent_again_with_its_own_addresses(void **state)
+{
+    (void)state;
+    char peer[] = "n4:7001";
+    char client[] = "n4:7000";
+    world_open_session(&world);
+    struct proto_request request = {.kind = PROTO_CLUSTER_CHANGE};
+    request.body.cluster_change = (struct proto_cluster_change){.node_id = 4,
+                                                                .change = PROTO_MEMBER_ADD,
+                                                                .peer_address = world_text(peer),
+                                                                .client_address = world_text(client)};
+    (void)lsc_ask(world.core, world.now, &request, &done, world_done);
+    (void)world_expect(&world, PROTO_CLUSTER_CHANGE);
+    peer[1] = client[1] = '5'; /* the caller uses its memory for something else */
+    world_cut(&world);
+    world_await_connect(&world);
+    world_accept(&world, 1, 1, "n1:1");
+    uint64_t now_ms = world_cluster_ms(&world);
+    world_reply_session(&world, world_expect(&world, PROTO_SESSION_OPEN), 7, now_ms, now_ms + 3000);
+    const struct world_request *again = world_expect(&world, PROTO_CLUSTER_CHANGE);
+    assert_memory_equal(again->request.body.cluster_change.peer_address.data, "n4:7001", 7);
+    assert_memory_equal(again->request.body.cluster_change.client_address.data, "n4:7000", 7);
+    world_reply_status(&world, again, PROTO_STATUS_REFUSED, world_cluster_ms(&world));
+    assert_int_equal(done.count, 1);
+}
+
 #define RULE(name) cmocka_unit_test_setup_teardown(name, world_set_up, world_tear_down)
 
 int main(void)
@@ -550,6 +576,7 @@ int main(void)
         RULE(a_node_that_answers_stale_queries_is_not_left_for_the_leader),
         RULE(stale_queries_without_end_do_not_keep_a_session_from_its_leader),
         RULE(a_query_of_the_leader_needs_no_session),
+        RULE(a_change_of_members_is_sent_again_with_its_own_addresses),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -264,7 +264,7 @@ static void make_request_body(struct arbitrary *a, enum proto_kind kind, union p
 static const struct proto_operation *any_operation(struct arbitrary *a, uint64_t version)
 {
     static const enum proto_kind kinds[] = {
-#define X(kind, enum_name, name, function, sent_by, served_by, since) PROTO_##enum_name,
+#define X(kind, enum_name, name, function, sent_by, served_by, since, ...) PROTO_##enum_name,
         PROTO_OPERATIONS(X)
 #undef X
     };

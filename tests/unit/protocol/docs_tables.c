@@ -25,7 +25,7 @@ static void put_operations(struct proto_buffer *out)
 #define LOG      "log"
 #define QUERY    "query"
 #define LOCAL    "local"
-#define X(kind, enum_name, name, function, sent_by, served_by, since) \
+#define X(kind, enum_name, name, function, sent_by, served_by, since, ...) \
     put(out, "| %d | `%s` | %s | %s | %d |\n", kind, name, sent_by, served_by, since);
     PROTO_OPERATIONS(X)
 #undef X

@@ -172,10 +172,10 @@ static bool is_internal(unsigned kind)
 static void every_kind_of_message_has_a_vector(void **state)
 {
     (void)state;
-#define X(kind, enum_name, name, function, sent_by, served_by, since) \
-    if (!is_internal(kind)) {                                         \
-        wants_vector("request", name " ");                            \
-        wants_vector("reply", name " ");                              \
+#define X(kind, enum_name, name, function, sent_by, served_by, since, ...) \
+    if (!is_internal(kind)) {                                              \
+        wants_vector("request", name " ");                                 \
+        wants_vector("reply", name " ");                                   \
     }
     PROTO_OPERATIONS(X)
 #undef X

@@ -82,6 +82,26 @@ static void every_message_survives_the_wire(void **state)
     }
 }
 
+static void a_request_with_copied_strings_outlives_its_frame(void **state)
+{
+    struct trip *trip = *state;
+    for (unsigned round = 0; round < rounds_get(2000); round++) {
+        struct message message;
+        struct message decoded;
+        send(trip, MESSAGE_REQUEST, &message);
+        receive(trip, MESSAGE_REQUEST, message.version, view_of(&trip->bytes), &decoded);
+        size_t size = proto_request_strings_size(&decoded.as.request);
+        uint8_t *memory = malloc(size > 0 ? size : 1);
+        assert_non_null(memory);
+        proto_request_copy_strings(&decoded.as.request, memory);
+        memset(trip->bytes.data, '?', trip->bytes.size);
+        proto_buffer_clear(&trip->received);
+        render_message(&trip->received, &decoded);
+        free(memory);
+        assert_string_equal(text_of(&trip->received), text_of(&trip->sent));
+    }
+}
+
 static void the_shortest_form_of_each_element_is_sent(void **state)
 {
     struct trip *trip = *state;
@@ -162,6 +182,7 @@ int main(void)
 {
     static const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(every_message_survives_the_wire, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(a_request_with_copied_strings_outlives_its_frame, set_up, tear_down),
         cmocka_unit_test_setup_teardown(the_shortest_form_of_each_element_is_sent, set_up, tear_down),
         cmocka_unit_test_setup_teardown(any_width_of_an_element_is_understood, set_up, tear_down),
         cmocka_unit_test_setup_teardown(elements_that_a_later_version_adds_are_skipped, set_up, tear_down),

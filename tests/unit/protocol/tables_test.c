@@ -43,7 +43,7 @@ static void numbers_are_not_used_twice(void **state)
 {
     (void)state;
     static const unsigned kinds[] = {
-#define X(kind, enum_name, name, function, sent_by, served_by, since) kind,
+#define X(kind, enum_name, name, function, sent_by, served_by, since, ...) kind,
         PROTO_OPERATIONS(X)
 #undef X
 #define X(kind, enum_name, name, since) kind,
