@@ -150,11 +150,21 @@ void request_drop_body(struct core *core, struct request *request)
     request->body = NULL;
 }
 
+/* admission_authorise A5 */
+static void count_as_decided(struct core *core, struct request *request)
+{
+    if (request->undecided) {
+        request->undecided = false;
+        core->access.undecided--;
+        core->access.undecided_before -= request->access_version != core->access.version;
+    }
+}
+
 void request_decided(struct core *core, struct request *request)
 {
     request_drop_body(core, request);
     if (core->options.tls) {
-        admission_decided(core, request);
+        count_as_decided(core, request);
         scheduler_release(core, request);
     }
 }

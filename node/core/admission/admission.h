@@ -26,8 +26,6 @@ typedef bool (*admission_stage)(struct core *core, struct request *request);
 void admission_run(struct core *core, struct request *request);
 /* The stages behind the scheduler. */
 void admission_resume(struct core *core, struct request *request);
-/* admission_authorise A5 */
-void admission_decided(struct core *core, struct request *request);
 
 /* The stages with files of their own. */
 bool admission_authenticate(struct core *core, struct request *request);

@@ -287,15 +287,6 @@ bool admission_authorise(struct core *core, struct request *request)
     return true;
 }
 
-void admission_decided(struct core *core, struct request *request)
-{
-    if (request->undecided) {
-        request->undecided = false;
-        core->access.undecided--;
-        core->access.undecided_before -= request->access_version != core->access.version;
-    }
-}
-
 size_t core_request_bytes_max(struct core *core, uint64_t connection)
 {
     const struct core_connection *found = core_connection_find(core, connection);
