@@ -14,17 +14,19 @@ struct lockstep_async {
 
 /* ---- operations ---- */
 
+union callback {
+    lockstep_done_cb done;
+    lockstep_acquired_cb acquired;
+    lockstep_lock_status_cb lock_status;
+    lockstep_lock_list_cb lock_list;
+    lockstep_session_list_cb session_list;
+    lockstep_fence_cb fence;
+};
+
 struct async_call {
     struct operation operation;
     struct driver_event event;
-    union {
-        lockstep_done_cb done;
-        lockstep_acquired_cb acquired;
-        lockstep_lock_status_cb lock_status;
-        lockstep_lock_list_cb lock_list;
-        lockstep_session_list_cb session_list;
-        lockstep_fence_cb fence;
-    } cb;
+    union callback cb;
     void *arg;
 };
 
@@ -69,7 +71,7 @@ static void on_ended(struct operation *operation)
     driver_queue(operation->driver, &call->event);
 }
 
-static int call_create(struct driver *driver, void *arg, struct async_call **ret_call)
+static int call_create(struct driver *driver, union callback cb, void *arg, struct async_call **ret_call)
 {
     int result = driver_check(driver);
     if (result != LOCKSTEP_OK) {
@@ -80,7 +82,7 @@ static int call_create(struct driver *driver, void *arg, struct async_call **ret
         return result_set(LOCKSTEP_NO_MEMORY, "no memory for an operation");
     }
     *call = (struct async_call){
-        .operation = {.driver = driver, .ended = on_ended}, .event = {.run = run_end}, .arg = arg};
+        .operation = {.driver = driver, .ended = on_ended}, .event = {.run = run_end}, .cb = cb, .arg = arg};
     *ret_call = call;
     return LOCKSTEP_OK;
 }
@@ -96,35 +98,23 @@ static int begun(struct async_call *call, int result)
 int lockstep_async_session_open(struct lockstep_async *async, lockstep_done_cb cb, void *arg)
 {
     struct async_call *call = NULL;
-    int result = call_create(async->driver, arg, &call);
-    if (result != LOCKSTEP_OK) {
-        return result;
-    }
-    call->cb.done = cb;
-    return begun(call, operation_session_open(&call->operation));
+    int result = call_create(async->driver, (union callback){.done = cb}, arg, &call);
+    return result != LOCKSTEP_OK ? result : begun(call, operation_session_open(&call->operation));
 }
 
 int lockstep_async_session_renew(struct lockstep_async *async, int64_t ttl_ms, lockstep_done_cb cb, void *arg)
 {
     struct async_call *call = NULL;
-    int result = call_create(async->driver, arg, &call);
-    if (result != LOCKSTEP_OK) {
-        return result;
-    }
-    call->cb.done = cb;
-    return begun(call, operation_session_renew(&call->operation, ttl_ms));
+    int result = call_create(async->driver, (union callback){.done = cb}, arg, &call);
+    return result != LOCKSTEP_OK ? result : begun(call, operation_session_renew(&call->operation, ttl_ms));
 }
 
 int lockstep_async_acquire(struct lockstep_async *async, const char *key,
                            const struct lockstep_acquire_options *options, lockstep_acquired_cb cb, void *arg)
 {
     struct async_call *call = NULL;
-    int result = call_create(async->driver, arg, &call);
-    if (result != LOCKSTEP_OK) {
-        return result;
-    }
-    call->cb.acquired = cb;
-    return begun(call, operation_acquire(&call->operation, key, options));
+    int result = call_create(async->driver, (union callback){.acquired = cb}, arg, &call);
+    return result != LOCKSTEP_OK ? result : begun(call, operation_acquire(&call->operation, key, options));
 }
 
 int lockstep_async_campaign(struct lockstep_async *async, const char *key, lockstep_campaign_cb cb, void *arg)
@@ -135,95 +125,63 @@ int lockstep_async_campaign(struct lockstep_async *async, const char *key, locks
 int lockstep_async_extend(struct lockstep_lock *lock, int64_t ttl_ms, lockstep_done_cb cb, void *arg)
 {
     struct async_call *call = NULL;
-    int result = call_create(lock->driver, arg, &call);
-    if (result != LOCKSTEP_OK) {
-        return result;
-    }
-    call->cb.done = cb;
-    return begun(call, operation_extend(&call->operation, lock, ttl_ms));
+    int result = call_create(lock->driver, (union callback){.done = cb}, arg, &call);
+    return result != LOCKSTEP_OK ? result : begun(call, operation_extend(&call->operation, lock, ttl_ms));
 }
 
 int lockstep_async_set_value(struct lockstep_lock *lock, const void *value, size_t value_bytes, lockstep_done_cb cb,
                              void *arg)
 {
     struct async_call *call = NULL;
-    int result = call_create(lock->driver, arg, &call);
-    if (result != LOCKSTEP_OK) {
-        return result;
-    }
-    call->cb.done = cb;
-    return begun(call, operation_set_value(&call->operation, lock, value, value_bytes));
+    int result = call_create(lock->driver, (union callback){.done = cb}, arg, &call);
+    return result != LOCKSTEP_OK ? result : begun(call, operation_set_value(&call->operation, lock, value, value_bytes));
 }
 
 int lockstep_async_release(struct lockstep_lock *lock, lockstep_done_cb cb, void *arg)
 {
     struct async_call *call = NULL;
-    int result = call_create(lock->driver, arg, &call);
-    if (result != LOCKSTEP_OK) {
-        return result;
-    }
-    call->cb.done = cb;
-    return begun(call, operation_release(&call->operation, lock));
+    int result = call_create(lock->driver, (union callback){.done = cb}, arg, &call);
+    return result != LOCKSTEP_OK ? result : begun(call, operation_release(&call->operation, lock));
 }
 
 int lockstep_async_lock_status(struct lockstep_async *async, const char *key, bool stale, lockstep_lock_status_cb cb,
                                void *arg)
 {
     struct async_call *call = NULL;
-    int result = call_create(async->driver, arg, &call);
-    if (result != LOCKSTEP_OK) {
-        return result;
-    }
-    call->cb.lock_status = cb;
-    return begun(call, operation_lock_status(&call->operation, key, stale));
+    int result = call_create(async->driver, (union callback){.lock_status = cb}, arg, &call);
+    return result != LOCKSTEP_OK ? result : begun(call, operation_lock_status(&call->operation, key, stale));
 }
 
 int lockstep_async_lock_list(struct lockstep_async *async, const char *prefix, const char *after, uint32_t max,
                              bool stale, lockstep_lock_list_cb cb, void *arg)
 {
     struct async_call *call = NULL;
-    int result = call_create(async->driver, arg, &call);
-    if (result != LOCKSTEP_OK) {
-        return result;
-    }
-    call->cb.lock_list = cb;
-    return begun(call, operation_lock_list(&call->operation, prefix, after, max, stale));
+    int result = call_create(async->driver, (union callback){.lock_list = cb}, arg, &call);
+    return result != LOCKSTEP_OK ? result : begun(call, operation_lock_list(&call->operation, prefix, after, max, stale));
 }
 
 int lockstep_async_session_get(struct lockstep_async *async, uint64_t session_id, bool stale,
                                lockstep_session_list_cb cb, void *arg)
 {
     struct async_call *call = NULL;
-    int result = call_create(async->driver, arg, &call);
-    if (result != LOCKSTEP_OK) {
-        return result;
-    }
-    call->cb.session_list = cb;
-    return begun(call, operation_session_get(&call->operation, session_id, stale));
+    int result = call_create(async->driver, (union callback){.session_list = cb}, arg, &call);
+    return result != LOCKSTEP_OK ? result : begun(call, operation_session_get(&call->operation, session_id, stale));
 }
 
 int lockstep_async_session_list(struct lockstep_async *async, uint64_t after_id, uint32_t max, bool stale,
                                 lockstep_session_list_cb cb, void *arg)
 {
     struct async_call *call = NULL;
-    int result = call_create(async->driver, arg, &call);
-    if (result != LOCKSTEP_OK) {
-        return result;
-    }
-    call->cb.session_list = cb;
-    return begun(call, operation_session_list(&call->operation, after_id, max, stale));
+    int result = call_create(async->driver, (union callback){.session_list = cb}, arg, &call);
+    return result != LOCKSTEP_OK ? result : begun(call, operation_session_list(&call->operation, after_id, max, stale));
 }
 
 int lockstep_async_fence_check(struct lockstep_async *async, const char *key, uint64_t fence, bool stale,
                                lockstep_fence_cb cb, void *arg)
 {
     struct async_call *call = NULL;
-    int result = call_create(async->driver, arg, &call);
-    if (result != LOCKSTEP_OK) {
-        return result;
-    }
-    call->cb.fence = cb;
-    return begun(call, operation_fence_check(&call->operation, key, fence, stale));
+    int result = call_create(async->driver, (union callback){.fence = cb}, arg, &call);
+    return result != LOCKSTEP_OK ? result : begun(call, operation_fence_check(&call->operation, key, fence, stale));
 }
 
 uint64_t lockstep_async_session_id(struct lockstep_async *async)
