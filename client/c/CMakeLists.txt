@@ -16,16 +16,15 @@ lockstep_library(lockstep_client
         io/held.c
         io/link.c
         io/probe.c
-        io/process.c
         io/shared_batch.c
         io/steady_clock.c
     INCLUDE include
-    PUBLIC_LINK lockstep_access lockstep_client_core lockstep_protocol lockstep_stream PkgConfig::uv pthread)
+    PUBLIC_LINK lockstep_access lockstep_client_core lockstep_forks lockstep_protocol lockstep_stream PkgConfig::uv pthread)
 set_source_files_properties(api/version.c PROPERTIES COMPILE_DEFINITIONS "LOCKSTEP_VERSION=\"${PROJECT_VERSION}\"")
 
 lockstep_public_library(
     PARTS lockstep_access lockstep_client lockstep_client_core lockstep_client_endpoints lockstep_common
-        lockstep_openssl lockstep_protocol lockstep_stream lockstep_text
+        lockstep_forks lockstep_openssl lockstep_protocol lockstep_stream lockstep_text
     HEADER include/lockstep.h NEEDS uv lz4)
 # The guide that the header names, the page with its proofs, and the examples that the guide begins with.
 install(FILES "${PROJECT_SOURCE_DIR}/docs/client.md" "${PROJECT_SOURCE_DIR}/docs/protocol.md" DESTINATION "${CMAKE_INSTALL_DOCDIR}")

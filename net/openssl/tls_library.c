@@ -15,42 +15,14 @@
 #include <string.h>
 
 #include "common/assert.h"
+#include "common/forks.h"
 
 #define LIBRARY_NAME "libssl.so." OPENSSL_MSTR(OPENSSL_SHLIB_VERSION)
 
 struct openssl_functions openssl;
 
 static atomic_bool is_loaded;
-static pthread_mutex_t loading = PTHREAD_MUTEX_INITIALIZER; /* taken within `gate` */
-static pthread_once_t once = PTHREAD_ONCE_INIT;
-static pthread_rwlock_t gate = PTHREAD_RWLOCK_WRITER_NONRECURSIVE_INITIALIZER_NP;
-static bool watches_forks;
-
-static void before_fork(void)
-{
-    (void)pthread_rwlock_wrlock(&gate);
-}
-
-static void in_parent(void)
-{
-    (void)pthread_rwlock_unlock(&gate);
-}
-
-/* The thread has a new id here, so it cannot unlock. */
-static void in_child(void)
-{
-    gate = (pthread_rwlock_t)PTHREAD_RWLOCK_WRITER_NONRECURSIVE_INITIALIZER_NP;
-    watches_forks = true;
-}
-
-/* Runs again in a child if fork() has interrupted it. */
-static void watch_forks(void)
-{
-    if (!watches_forks) {
-        int error = pthread_atfork(before_fork, in_parent, in_child);
-        LOCKSTEP_ASSERT(error == 0);
-    }
-}
+static pthread_mutex_t loading = PTHREAD_MUTEX_INITIALIZER; /* taken within forks_block() */
 
 /* libssl brings libcrypto along. Neither is ever unloaded. */
 static bool load(void)
@@ -77,13 +49,15 @@ static bool load(void)
 const char *tls_load(void)
 {
     static _Thread_local char why[300];
-    (void)pthread_once(&once, watch_forks);
-    (void)pthread_rwlock_rdlock(&gate); /* G1 */
+    if (!forks_watch()) {
+        return "cannot load OpenSSL: no memory";
+    }
+    forks_block(); /* G1 */
     (void)pthread_mutex_lock(&loading);
     bool loaded = is_loaded || load();
     is_loaded = loaded;
     (void)pthread_mutex_unlock(&loading);
-    (void)pthread_rwlock_unlock(&gate);
+    forks_allow();
     if (!loaded) {
         (void)snprintf(why, sizeof why, "cannot load OpenSSL (%.220s): install " LIBRARY_NAME, dlerror());
     }
@@ -93,12 +67,12 @@ const char *tls_load(void)
 void tls_block_forks(void)
 {
     LOCKSTEP_ASSERT(is_loaded);
-    (void)pthread_rwlock_rdlock(&gate); /* G1 */
+    forks_block(); /* G1 */
 }
 
 void tls_allow_forks(void)
 {
-    (void)pthread_rwlock_unlock(&gate);
+    forks_allow();
 }
 
 /* G2. Looking is much cheaper than clearing. */

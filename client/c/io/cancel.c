@@ -5,10 +5,10 @@
 #include <stdlib.h>
 
 #include "client/c/core/result.h"
-#include "client/c/io/process.h"
+#include "common/forks.h"
 
 struct lockstep_cancel {
-    unsigned forks; /* process_forks() when it was made */
+    unsigned forks; /* forks_count() when it was made */
     atomic_bool fired;
     pthread_mutex_t mutex;
     LIST_HEAD(, driver_watch) watches;
@@ -16,7 +16,7 @@ struct lockstep_cancel {
 
 static bool is_inherited(const struct lockstep_cancel *cancel)
 {
-    return cancel->forks != process_forks();
+    return cancel->forks != forks_count();
 }
 
 int cancel_check(const struct lockstep_cancel *cancel)
@@ -28,11 +28,11 @@ int cancel_check(const struct lockstep_cancel *cancel)
 
 int lockstep_cancel_create(struct lockstep_cancel **ret_cancel)
 {
-    struct lockstep_cancel *cancel = process_watch() ? calloc(1, sizeof(*cancel)) : NULL;
+    struct lockstep_cancel *cancel = forks_watch() ? calloc(1, sizeof(*cancel)) : NULL;
     if (cancel == NULL) {
         return result_set(LOCKSTEP_NO_MEMORY, "no memory for a cancel switch");
     }
-    cancel->forks = process_forks();
+    cancel->forks = forks_count();
     (void)pthread_mutex_init(&cancel->mutex, NULL);
     *ret_cancel = cancel;
     return result_set(LOCKSTEP_OK, "%s", "");

@@ -3,7 +3,6 @@
 
 #include <errno.h>
 #include <limits.h>
-#include <pthread.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -11,6 +10,7 @@
 #include <sys/stat.h>
 
 #include "client/c/core/result.h"
+#include "common/forks.h"
 #include "common/text/ini.h"
 
 enum { FILE_PATH_BYTES = PATH_MAX + 16 };
@@ -24,27 +24,13 @@ struct contents {
 struct client_identity {
     LIST_ENTRY(client_identity) entry;
     unsigned references;
+    unsigned forks; /* a parent's identity stays with its clients, which a child never frees (driver D4) */
     struct contents contents;
     char directory[];
 };
 
-/* The mutex guards the list and all identities. Nobody reads a file or calls OpenSSL under it. */
-static pthread_mutex_t mutex = PTHREAD_MUTEX_INITIALIZER;
+/* forks_lock() guards the list and all identities. Nobody reads a file or calls OpenSSL under it. */
 static LIST_HEAD(, client_identity) identities;
-static pthread_once_t once = PTHREAD_ONCE_INIT;
-static bool watches_forks;
-
-/* The parent's identities stay with its clients, which the child never frees (driver D4). */
-static void forget_in_child(void)
-{
-    (void)pthread_mutex_init(&mutex, NULL);
-    LIST_INIT(&identities);
-}
-
-static void watch_forks(void)
-{
-    watches_forks = pthread_atfork(NULL, NULL, forget_in_child) == 0;
-}
 
 /* ---- the files ---- */
 
@@ -116,18 +102,18 @@ static void contents_done(struct contents *contents)
 static bool refresh(struct client_identity *identity, bool is_running, char *ret_message)
 {
     struct contents fresh = {0};
-    (void)pthread_mutex_lock(&mutex);
+    forks_lock();
     struct tls_credentials *previous = tls_credentials_ref(identity->contents.credentials);
-    (void)pthread_mutex_unlock(&mutex);
+    forks_unlock();
     bool ok = read_contents(identity->directory, previous, &fresh, ret_message);
     tls_credentials_unref(previous);
-    (void)pthread_mutex_lock(&mutex);
+    forks_lock();
     if (ok && (!is_running || fresh.is_somebody || !identity->contents.is_somebody)) {
         previous = identity->contents.credentials;
         identity->contents = fresh;
         fresh.credentials = previous;
     }
-    (void)pthread_mutex_unlock(&mutex);
+    forks_unlock();
     contents_done(&fresh);
     return ok;
 }
@@ -137,12 +123,13 @@ static bool refresh(struct client_identity *identity, bool is_running, char *ret
 static struct client_identity *find_or_add(const char *directory, bool *ret_was_read)
 {
     size_t size = strlen(directory) + 1;
-    (void)pthread_mutex_lock(&mutex);
+    forks_lock();
     struct client_identity *identity = LIST_FIRST(&identities);
-    while (identity != NULL && strcmp(identity->directory, directory) != 0) {
+    while (identity != NULL && (identity->forks != forks_count() || strcmp(identity->directory, directory) != 0)) {
         identity = LIST_NEXT(identity, entry);
     }
     if (identity == NULL && (identity = calloc(1, sizeof *identity + size)) != NULL) {
+        identity->forks = forks_count();
         memcpy(identity->directory, directory, size);
         LIST_INSERT_HEAD(&identities, identity, entry);
     }
@@ -150,7 +137,7 @@ static struct client_identity *find_or_add(const char *directory, bool *ret_was_
         identity->references++;
         *ret_was_read = identity->contents.credentials != NULL;
     }
-    (void)pthread_mutex_unlock(&mutex);
+    forks_unlock();
     return identity;
 }
 
@@ -162,8 +149,7 @@ int client_identity_open(const char *directory, bool may_be_stale,
     if (strstr(directory, "-----BEGIN") != NULL) { /* other messages would show the key */
         return result_set(LOCKSTEP_INVALID, "identity: this is PEM text; name a directory instead");
     }
-    (void)pthread_once(&once, watch_forks);
-    struct client_identity *identity = watches_forks ? find_or_add(directory, &was_read) : NULL;
+    struct client_identity *identity = forks_watch() ? find_or_add(directory, &was_read) : NULL;
     if (identity == NULL) {
         return result_set(LOCKSTEP_NO_MEMORY, "no memory for the identity");
     }
@@ -181,12 +167,12 @@ void client_identity_close(struct client_identity *identity)
     if (identity == NULL) {
         return;
     }
-    (void)pthread_mutex_lock(&mutex);
+    forks_lock();
     bool is_last = --identity->references == 0;
     if (is_last) {
         LIST_REMOVE(identity, entry);
     }
-    (void)pthread_mutex_unlock(&mutex);
+    forks_unlock();
     if (is_last) {
         contents_done(&identity->contents);
         free(identity);
@@ -198,9 +184,9 @@ struct tls_credentials *client_identity_current(struct client_identity *identity
 {
     char message[TLS_MESSAGE_BYTES];
     (void)refresh(identity, true, message);
-    (void)pthread_mutex_lock(&mutex);
+    forks_lock();
     struct tls_credentials *credentials = tls_credentials_ref(identity->contents.credentials);
     memcpy(ret_password, identity->contents.password, sizeof identity->contents.password);
-    (void)pthread_mutex_unlock(&mutex);
+    forks_unlock();
     return credentials;
 }

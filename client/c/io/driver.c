@@ -10,8 +10,8 @@
 
 #include "client/c/core/result.h"
 #include "client/c/io/cancel.h"
-#include "client/c/io/process.h"
 #include "common/assert.h"
+#include "common/forks.h"
 
 enum {
     OUT_BYTES_MAX = 64 * 1024 * 1024, /* several turns of the core's own bound */
@@ -416,7 +416,7 @@ bool driver_on_loop(const struct driver *driver)
 
 bool driver_is_inherited(const struct driver *driver)
 {
-    return driver->forks != process_forks();
+    return driver->forks != forks_count();
 }
 
 int driver_check(const struct driver *driver)
@@ -479,14 +479,14 @@ static void driver_free(struct driver *driver)
 
 int driver_create(uv_loop_t *loop, struct client_options *options, struct driver **ret_driver)
 {
-    struct driver *driver = process_watch() ? calloc(1, sizeof(*driver)) : NULL;
+    struct driver *driver = forks_watch() ? calloc(1, sizeof(*driver)) : NULL;
     if (driver == NULL) {
         options_done(options);
         return result_set(LOCKSTEP_NO_MEMORY, "no memory for a client");
     }
     (void)pthread_mutex_init(&driver->mutex, NULL);
     (void)pthread_cond_init(&driver->event_done, NULL);
-    driver->forks = process_forks();
+    driver->forks = forks_count();
     driver->references = 1;
     driver->loop = loop;
     driver->loop_thread = pthread_self();

@@ -53,7 +53,7 @@ struct driver_watch {
 struct driver {
     pthread_mutex_t mutex;
     pthread_cond_t event_done;
-    unsigned forks;      /* D4: process_forks() when it was made */
+    unsigned forks;      /* D4: forks_count() when it was made */
     unsigned references; /* D3 */
     struct client_options options;
     struct lsc_core *core;

@@ -1,7 +1,6 @@
 /* See shared_batch.h. A loop has no field for a library, so a list has the batches of all loops. */
 #include "client/c/io/shared_batch.h"
 
-#include <pthread.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -9,7 +8,7 @@
 #include <sys/queue.h>
 
 #include "client/c/core/result.h"
-#include "client/c/io/process.h"
+#include "common/forks.h"
 
 enum { CLIENTS_MIN = 8 }; /* with fewer on a loop, a ring saves nothing */
 
@@ -24,32 +23,7 @@ struct shared_batch {
     struct stream_group *group;
 };
 
-static pthread_once_t once = PTHREAD_ONCE_INIT;
-static pthread_mutex_t mutex = PTHREAD_MUTEX_INITIALIZER;
-static bool watches_forks;
-static LIST_HEAD(, shared_batch) all;
-
-static void lock(void)
-{
-    (void)pthread_mutex_lock(&mutex);
-}
-
-static void unlock(void)
-{
-    (void)pthread_mutex_unlock(&mutex);
-}
-
-static void in_child(void)
-{
-    watches_forks = true;
-    unlock();
-}
-
-/* Runs again in a child if fork() has interrupted it. */
-static void watch_forks(void)
-{
-    watches_forks = watches_forks || pthread_atfork(lock, unlock, in_child) == 0;
-}
+static LIST_HEAD(, shared_batch) all; /* under forks_lock() */
 
 int shared_batch_choice(enum ring_choice *ret_choice)
 {
@@ -83,7 +57,7 @@ static struct shared_batch *find_or_add(uv_loop_t *loop)
 {
     struct shared_batch *shared = LIST_FIRST(&all);
     for (; shared != NULL; shared = LIST_NEXT(shared, entry)) {
-        if (shared->loop == loop && shared->forks == process_forks()) {
+        if (shared->loop == loop && shared->forks == forks_count()) {
             return shared;
         }
     }
@@ -96,20 +70,19 @@ static struct shared_batch *find_or_add(uv_loop_t *loop)
         return NULL;
     }
     stream_group_set_batch(group, batch);
-    *shared = (struct shared_batch){.loop = loop, .forks = process_forks(), .batch = batch, .group = group};
+    *shared = (struct shared_batch){.loop = loop, .forks = forks_count(), .batch = batch, .group = group};
     LIST_INSERT_HEAD(&all, shared, entry);
     return shared;
 }
 
 struct shared_batch *shared_batch_join(uv_loop_t *loop, enum ring_choice choice)
 {
-    (void)pthread_once(&once, watch_forks);
-    if (!watches_forks) {
+    if (!forks_watch()) {
         return NULL;
     }
-    lock();
+    forks_lock();
     struct shared_batch *shared = find_or_add(loop);
-    unlock();
+    forks_unlock();
     if (shared != NULL) {
         shared->clients++;
         shared->choice = choice;
@@ -133,9 +106,9 @@ bool shared_batch_leave(struct shared_batch *shared, void (*closed)(void *ctx), 
     if (--shared->clients > 0) {
         return false;
     }
-    lock();
+    forks_lock();
     LIST_REMOVE(shared, entry);
-    unlock();
+    forks_unlock();
     stream_batch_close(shared->batch, closed, ctx);
     stream_group_free(shared->group);
     free(shared);
