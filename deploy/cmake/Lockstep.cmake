@@ -39,7 +39,8 @@
 #   install   in the release build only
 #   bench, long   only when asked for by name
 #
-# A test's environment has LOCKSTEP_SOURCE_DIR and LOCKSTEP_BINARY_DIR; it ends with 77 to say that it was skipped.
+# A test's environment has LOCKSTEP_SOURCE_DIR, LOCKSTEP_BINARY_DIR, and tests/support in PYTHONPATH. A test ends with 77
+# to say that it was skipped.
 #
 # Includes are written from the repository's root: #include "protocol/message.h". A target sees its own folder and
 # those of the targets that it links (and of those that these link publicly), and nothing else: each target has a
@@ -203,6 +204,8 @@ function(lockstep_test_properties name timeout labels)
     set(environment
         "LOCKSTEP_SOURCE_DIR=${PROJECT_SOURCE_DIR}"
         "LOCKSTEP_BINARY_DIR=${PROJECT_BINARY_DIR}"
+        "PYTHONPATH=${PROJECT_SOURCE_DIR}/tests/support"
+        "PYTHONDONTWRITEBYTECODE=1"
         "ASAN_OPTIONS=abort_on_error=1:detect_leaks=1:strict_string_checks=1:detect_stack_use_after_return=1"
         "UBSAN_OPTIONS=print_stacktrace=1:abort_on_error=1"
         "TSAN_OPTIONS=halt_on_error=1:abort_on_error=1:second_deadlock_stack=1")

@@ -14,12 +14,11 @@ import time
 from concurrent.futures import ThreadPoolExecutor
 
 sys.dont_write_bytecode = True
-sys.path.append(str(pathlib.Path(__file__).resolve().parents[1] / "features/limits"))
-# pylint: disable=import-error,wrong-import-position
-import raw_client as raw
+# pylint: disable=wrong-import-position
 from measure.bystander import Neighbour
 from measure.generator import measure
 from tls_cost import Nodes
+import raw_client as raw  # pylint: disable=wrong-import-order
 
 CALLS, CONNECTIONS = 2000, 4
 RENEWALS_TTL_MS = 1000

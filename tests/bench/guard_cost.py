@@ -16,7 +16,7 @@ import sys
 import time
 
 HERE = os.path.dirname(os.path.abspath(__file__))
-sys.path.append(os.path.join(HERE, "../features/guards"))
+sys.path += [os.path.join(HERE, folder) for folder in ("../support", "../features/guards")]
 import storages  # pylint: disable=import-error,wrong-import-position
 from storage import ROOT, cluster  # pylint: disable=import-error,wrong-import-position
 

@@ -17,9 +17,10 @@ from collections.abc import Callable
 
 sys.dont_write_bytecode = True
 # pylint: disable=wrong-import-position
-from measure.cluster import Cluster, Node, free_ports
+from measure.cluster import Cluster
 from measure.generator import measure
 from measure.machine import Failed, end_all
+from cluster import Node  # pylint: disable=wrong-import-order
 
 ROOT = os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "..")
 CLIENTS = 64
@@ -35,7 +36,7 @@ def command(cluster: Cluster, *words: str) -> None:
 
 def destroy(cluster: Cluster, node: Node) -> None:
     cluster.kill(node)
-    shutil.rmtree(os.path.join(cluster.directory, f"n{node.number}"))
+    shutil.rmtree(node.data)
 
 
 def replace(cluster: Cluster, leads: bool) -> None:
@@ -51,11 +52,9 @@ def replace(cluster: Cluster, leads: bool) -> None:
 def resize(cluster: Cluster, *sizes: int) -> None:
     for size in sizes:
         while len(cluster.nodes) < size:
-            ports = free_ports(2)
-            node = Node(len(cluster.nodes) + 1, ports[0], ports[1])
-            cluster.nodes = [*cluster.nodes, node]  # a measurement keeps the old list
+            node = cluster.add()  # a measurement keeps the old list
             cluster.boot(node)
-            command(cluster, "add", f"{node.number}={node.peer_address}/{node.address}")
+            command(cluster, "add", node.member)
         while len(cluster.nodes) > size:
             command(cluster, "remove", str(len(cluster.nodes)))
             destroy(cluster, cluster.nodes.pop())

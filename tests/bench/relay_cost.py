@@ -16,13 +16,12 @@ import time
 from statistics import median
 
 sys.dont_write_bytecode = True
-sys.path.append(str(pathlib.Path(__file__).resolve().parents[1] / "features/relay"))
-# pylint: disable=import-error,wrong-import-position
-from gates import Gate
+# pylint: disable=wrong-import-position
 from measure.bystander import Neighbour
 from measure.cluster import Cluster
 from measure.generator import measure
 from measure.machine import Failed, pause
+from gates import Gate  # pylint: disable=wrong-import-order
 
 ROUND_TRIP_S = 0.09
 BACK_DOOR = "127.0.0.2"

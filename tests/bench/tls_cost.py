@@ -29,7 +29,7 @@ class Nodes(Cluster):
     def __init__(self, arguments, tls):
         super().__init__(arguments)
         self.tls = tls
-        self.name = "TLS" if tls else "plain"
+        self.title = "TLS" if tls else "plain"
 
     def boot(self, node):
         if self.tls:
@@ -48,7 +48,7 @@ class Nodes(Cluster):
 
     def leaders_since(self, moment):
         """After how many milliseconds a leader began to serve, each time."""
-        logs = "".join(pathlib.Path(node.log).read_text("utf-8") for node in self.nodes)
+        logs = "".join(node.log() for node in self.nodes)
         times = [datetime.datetime.fromisoformat(text).timestamp()
                  for text in re.findall(r"ts=(\S+) level=info event=serving", logs)]
         return sorted(round(1000 * (at - moment)) for at in times if at > moment)
@@ -104,7 +104,7 @@ def failover(arguments, tls, workload):
         if not seen.get("status"):
             raise Failed("the cluster did not answer after the failover")
         left = max(node.get("sessions_count", 0) for node in seen["status"]["nodes"].values())
-        print(f"{nodes.name}, {arguments.clients} clients: new leaders after "
+        print(f"{nodes.title}, {arguments.clients} clients: new leaders after "
               f"{nodes.leaders_since(seen['moment'])} ms, {run['sessions_lost']} sessions lost, "
               f"{left} left, {run['errors']} errors")
         if workload == "w5":

@@ -17,6 +17,7 @@ import subprocess
 import sys
 
 import cluster
+import release
 
 BASE = {"node-id": "1", "cluster": "compat", "data-dir": "/nowhere/compat"}
 # For settings whose table row names no value.
@@ -151,7 +152,7 @@ def check_exits(programs, directory):
 
 def test(directory):
     """All of it."""
-    released = cluster.released()
+    released = release.released()
     programs = sys.argv[1] if len(sys.argv) > 1 else cluster.CURRENT
     check_prints(released, programs)
     check_settings(released, programs, directory)

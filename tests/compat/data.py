@@ -14,6 +14,7 @@ import sys
 import tarfile
 
 import cluster
+import release
 import write_fixture
 
 # What is left of a lease falls with cluster time, which goes on only while a node serves.
@@ -77,12 +78,12 @@ def check_goes_on(nodes, programs, state):
                   f"fence {lock['fence']} is not greater than {new['fence']}")
 
 
-def open_release(release, programs, directory):
+def open_release(fixture, programs, directory):
     """Start a node on a copy of the release's directory."""
-    with open(f"{release}/state.json", encoding="utf-8") as file:
+    with open(f"{fixture}/state.json", encoding="utf-8") as file:
         state = json.load(file)
-    with cluster.fixture_node(directory) as nodes:
-        with tarfile.open(f"{release}/data.tar.gz") as archive:
+    with release.fixture_node(directory) as nodes:
+        with tarfile.open(f"{fixture}/data.tar.gz") as archive:
             archive.extractall(directory)
         os.rename(f"{directory}/data", nodes.data(1))
         # The node takes the digest at multiples of this index: first at the last recorded entry.
@@ -96,7 +97,7 @@ def open_fresh(programs, directory):
     """Write a fixture and open it. So the script that writes them keeps working, too."""
     for name in ("fixture", "written", "opened"):
         os.mkdir(f"{directory}/{name}")
-    write_fixture.write(cluster.FIRST, f"{directory}/fixture", f"{directory}/written")
+    write_fixture.write(release.FIRST, f"{directory}/fixture", f"{directory}/written")
     open_release(f"{directory}/fixture", programs, f"{directory}/opened")
 
 
@@ -108,10 +109,10 @@ def main():
     if fresh:
         return cluster.run(lambda to: open_fresh(programs, to))
     code = 0
-    for name in sorted(os.listdir(cluster.RELEASES)):
+    for name in sorted(os.listdir(release.RELEASES)):
         print(f"- {name}")
-        release = os.path.join(cluster.RELEASES, name)
-        code |= cluster.run(lambda to, release=release: open_release(release, programs, to))
+        fixture = os.path.join(release.RELEASES, name)
+        code |= cluster.run(lambda to, fixture=fixture: open_release(fixture, programs, to))
     return code
 
 

@@ -13,8 +13,9 @@ import subprocess
 import sys
 
 import cluster
+import release
 
-SOURCES = [os.path.join(cluster.HERE, name) for name in ("api.c", "api_async.c")]
+SOURCES = [os.path.join(release.HERE, name) for name in ("api.c", "api_async.c")]
 
 
 def functions(programs):
@@ -41,7 +42,7 @@ def check_functions(released, programs):
 def run_program(released, programs, directory):
     """Run api.c against three nodes."""
     program = f"{directory}/api"
-    cluster.compile_client(SOURCES, program, header=released, library=programs)
+    release.compile_client(SOURCES, program, header=released, library=programs)
     with cluster.Cluster(directory, 3) as nodes, socket.socket() as unused:
         unused.bind(("127.0.0.1", 0))  # and nobody listens on it
         nodes.start_all(programs)
@@ -54,7 +55,7 @@ def run_program(released, programs, directory):
 
 def test(directory):
     """Check the exported functions, then use them."""
-    released = cluster.released()
+    released = release.released()
     programs = sys.argv[1] if len(sys.argv) > 1 else cluster.CURRENT
     check_functions(released, programs)
     run_program(released, programs, directory)

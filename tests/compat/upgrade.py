@@ -14,6 +14,7 @@ import subprocess
 import sys
 
 import cluster
+import release
 
 # Snapshots are small and frequent, so each version reads those of the other.
 SETTINGS = {"digest_every": 64, "snapshot_after": "64KiB", "log_trailing": "0B",
@@ -59,11 +60,11 @@ class Upgrade:
         self.nodes = nodes
         self.released = released
         self.filler = f"{nodes.directory}/fill"
-        source = f"{cluster.RELEASES}/{cluster.FIRST}/fill.c"
-        cluster.compile_client([source], self.filler, released, released)
+        source = f"{release.RELEASES}/{release.FIRST}/fill.c"
+        release.compile_client([source], self.filler, released, released)
         load = f"{nodes.directory}/load_check"
-        source = os.path.join(cluster.HERE, "../system/load_check.c")
-        cluster.compile_client([source], load, released, released)
+        source = os.path.join(release.HERE, "../system/load_check.c")
+        release.compile_client([source], load, released, released)
         nodes.start_all(released, **SETTINGS)
         self.loads = [Load("released", load, nodes),
                       Load("current", f"{cluster.CURRENT}/bin/load_check", nodes)]
@@ -140,7 +141,7 @@ class Upgrade:
 
 def test(directory):
     """Upgrade, downgrade, upgrade."""
-    released, current = cluster.released(), cluster.CURRENT
+    released, current = release.released(), cluster.CURRENT
     with cluster.Cluster(directory, 3) as nodes:
         upgrade = Upgrade(nodes, released)
         for name, programs in (("upgraded", current), ("downgraded", released),

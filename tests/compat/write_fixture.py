@@ -20,6 +20,7 @@ import sys
 import tarfile
 
 import cluster
+import release
 
 RECORD = struct.Struct("<IIQQQQIB")
 RECORD_COMMAND = 1
@@ -47,7 +48,7 @@ def log_commands(data):
 def fill(nodes, programs, source):
     """Run fill.c. Returns the digests that it saw, by index."""
     program = f"{nodes.directory}/fill"
-    cluster.compile_client([source], program, programs, programs)
+    release.compile_client([source], program, programs, programs)
     said = subprocess.run([program, nodes.endpoints], stdout=subprocess.PIPE, text=True,
                           check=True).stdout
     return {int(index): digest for index, digest in map(str.split, said.splitlines())}
@@ -65,12 +66,12 @@ def change_restored_state(nodes, programs):
 
 def write(commit, target, directory):
     """Fill a node in a temporary directory, and write the three files."""
-    programs = cluster.released(commit)
-    with cluster.fixture_node(directory) as nodes:
+    programs = release.released(commit)
+    with release.fixture_node(directory) as nodes:
         settings = {"digest_every": 1, "snapshot_after": "64KiB", "log_trailing": "0B",
                     "log_segment": "1MiB"}
         nodes.start_all(programs, **settings)
-        digests = fill(nodes, programs, f"{cluster.RELEASES}/{commit}/fill.c")
+        digests = fill(nodes, programs, f"{release.RELEASES}/{commit}/fill.c")
         cluster.wait_until("a snapshot", lambda: nodes.status(programs)[1]["snapshot_index"] > 0)
         nodes.stop(1, signal.SIGKILL)
         nodes.start_all(programs, **settings)
@@ -102,7 +103,7 @@ def main():
         print(__doc__)
         return 0 if sys.argv[1:] == ["--help"] else 2
     commit = sys.argv[1]
-    return cluster.run(lambda to: write(commit, f"{cluster.RELEASES}/{commit}", to))
+    return cluster.run(lambda to: write(commit, f"{release.RELEASES}/{commit}", to))
 
 
 if __name__ == "__main__":

@@ -15,8 +15,7 @@ import signal
 import subprocess
 import sys
 
-sys.path.append(os.path.join(os.path.dirname(os.path.abspath(__file__)), "../compat"))
-import cluster  # pylint: disable=import-error,wrong-import-position
+import cluster
 
 # A process that writes its pid and runs until this test ends. The stories use it as "$JOB".
 JOB = "read pid rest </proc/self/stat; echo $pid; exec tail $WATCH -f /dev/null"

@@ -23,7 +23,7 @@ healthy()
 choose_addresses()
 {
     local ports
-    ports=$(PYTHONPATH="$source_dir/tests/compat" python3 -c 'import cluster; print(*cluster.free_ports(2))')
+    ports=$(PYTHONPATH="$source_dir/tests/support" python3 -c 'import cluster; print(*cluster.free_ports(2))')
     peer=127.0.0.1:${ports% *}
     client=127.0.0.1:${ports#* }
 }

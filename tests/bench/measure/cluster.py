@@ -4,34 +4,19 @@ import contextlib
 import fcntl
 import json
 import os
-import random
 import shutil
 import signal
-import socket
 import subprocess
 import tempfile
 import time
 
-from measure.machine import Failed, end, log, pause, spawn
+import cluster
+from measure.machine import Failed, log, pause, spawn
 
 PREFIX = "lockstep-bench-"
 NODES = 3
 READY_S = 60
-# Below the range that the kernel hands out for connections, so that a port which is free now stays free.
-PORTS = range(20000, 32000)
 POLL_S = 0.03
-
-
-def free_ports(count):
-    found = []
-    for port in random.SystemRandom().sample(PORTS, len(PORTS)):
-        with socket.socket() as probe:
-            with contextlib.suppress(OSError):
-                probe.bind(("127.0.0.1", port))
-                found.append(port)
-        if len(found) == count:
-            return found
-    raise Failed(f"there are no {count} free ports from {PORTS.start} to {PORTS.stop}")
 
 
 def sweep(data_root):
@@ -45,39 +30,24 @@ def sweep(data_root):
                 shutil.rmtree(os.path.dirname(owner), ignore_errors=True)
 
 
-class Node:
-    def __init__(self, number, client_port, peer_port):
-        self.number = number
-        self.address = f"127.0.0.1:{client_port}"
-        self.peer_address = f"127.0.0.1:{peer_port}"
-        self.process = None
-        self.log = None
-        self.started_ns = 0
+class Cluster(cluster.Cluster):
+    """Use it in a with statement: it starts the nodes, and its end removes their data."""
 
-    @property
-    def pid(self):
-        return self.process.pid
-
-
-class Cluster:
-    """Use it in a with statement: its end ends the nodes and removes their data."""
+    popen = staticmethod(spawn)
 
     def __init__(self, arguments, settings=None):
+        super().__init__(None, NODES, "bench")
         self.bin = arguments.bin
         self.data_root = arguments.data_root
         self.settings = settings or {}
-        self.directory = self.owner = None
-        self.nodes = []
 
     def __enter__(self):
         sweep(self.data_root)
         self.directory = tempfile.mkdtemp(prefix=PREFIX, dir=os.path.abspath(self.data_root))
-        # pylint: disable=consider-using-with
-        self.owner = open(os.path.join(self.directory, "owner"), "w", encoding="ascii")
-        fcntl.flock(self.owner, fcntl.LOCK_EX)
+        owner = self.resources.enter_context(open(os.path.join(self.directory, "owner"), "w", encoding="ascii"))
+        fcntl.flock(owner, fcntl.LOCK_EX)
+        self.resources.callback(shutil.rmtree, self.directory, ignore_errors=True)
         try:
-            ports = free_ports(2 * NODES)
-            self.nodes = [Node(i + 1, ports[2 * i], ports[2 * i + 1]) for i in range(NODES)]
             for node in self.nodes:
                 self.boot(node)
             self.wait_ready()
@@ -86,35 +56,15 @@ class Cluster:
             raise
         return self
 
-    def __exit__(self, *_):
-        for node in self.nodes:
-            if node.process:
-                end(node.process, signal.SIGKILL)
-        shutil.rmtree(self.directory, ignore_errors=True)
-        self.owner.close()
-
-    @property
-    def endpoints(self):
-        return ",".join(node.address for node in self.nodes)
-
-    # ---- nodes ----
+    def program(self, _, name):
+        return os.path.join(self.bin, name)
 
     def boot(self, node):
-        node.log = os.path.join(self.directory, f"n{node.number}.log")
-        peers = ",".join(f"{one.number}={one.peer_address}/{one.address}" for one in self.nodes)
-        settings = {"node-id": node.number, "cluster": "bench", "data-dir": os.path.join(self.directory, f"n{node.number}"),
-                    "listen": node.address, "peer-listen": node.peer_address, "peers": peers, **self.settings}
-        command = [os.path.join(self.bin, "lockstepd")] + [f"--{name}={value}" for name, value in settings.items()]
-        with open(node.log, "ab") as file:
-            node.started_ns = time.monotonic_ns()
-            node.process = spawn(command, stdin=subprocess.DEVNULL, stdout=subprocess.DEVNULL, stderr=file)
+        node.started_ns = time.monotonic_ns()
+        node.start()
 
     def kill(self, node):
-        end(node.process, signal.SIGKILL)
-
-    def last_words(self, node):
-        with open(node.log, encoding="utf-8", errors="replace") as file:
-            return (file.read().splitlines() or [""])[-1]
+        node.end(signal.SIGKILL)
 
     # ---- what it says of itself ----
 
@@ -138,9 +88,7 @@ class Cluster:
         """Poll the status until condition(status) holds; that status."""
         limit = time.monotonic() + patience_s
         while time.monotonic() < limit:
-            for node in self.nodes:
-                if node.process.poll() is not None and node.process.returncode != -signal.SIGKILL:
-                    raise Failed(f"node {node.number} has ended: {self.last_words(node)}")
+            self.check_running()
             status = self.status()
             if status and condition(status):
                 return status

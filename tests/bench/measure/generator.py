@@ -17,11 +17,11 @@ TTL_MS = 10000
 def sample(cluster, generator):
     load_memory = sum(memory_of(pid).get("VmRSS", 0) for pid in [generator.pid, *children_of(generator.pid)])
     return {"t": time.monotonic(), "load": cpu_of(generator.pid), "busy": busy_s(), "load_memory": load_memory,
-            "cpu": [cpu_of(node.pid) for node in cluster.nodes], "memory": memories(cluster)}
+            "cpu": [cpu_of(node.process.pid) for node in cluster.nodes], "memory": memories(cluster)}
 
 
 def memories(cluster):
-    return [memory_of(node.pid) for node in cluster.nodes]
+    return [memory_of(node.process.pid) for node in cluster.nodes]
 
 
 def command_of(cluster, arguments, workload, clients, options):

@@ -12,16 +12,14 @@ import threading
 import time
 from concurrent.futures import ThreadPoolExecutor
 
+from cluster import Failed
+
 PR_SET_PDEATHSIG = 1
 LIBC = ctypes.CDLL(None)
 TICKS_PER_S = os.sysconf("SC_CLK_TCK")
 STOP_S = 20
 SPAWNER = ThreadPoolExecutor(max_workers=1)
 STARTED = [] # every process that we started and that may still run
-
-
-class Failed(Exception):
-    """A measurement that can not be made; the text is for the user."""
 
 
 def log(*words):

@@ -38,8 +38,7 @@ def caught_up(cluster):
 
 
 def said(node, words):
-    with open(node.log, encoding="utf-8", errors="replace") as file:
-        return file.read().count(words)
+    return node.log().count(words)
 
 
 def no_snapshot(cluster):

@@ -5,8 +5,7 @@ import os
 import signal
 import sys
 
-sys.path.append(os.path.join(os.path.dirname(os.path.abspath(__file__)), "../../compat"))
-import cluster  # pylint: disable=import-error,wrong-import-position
+import cluster
 
 PROGRAM = f"{cluster.CURRENT}/bin/lockstep_example_service"
 

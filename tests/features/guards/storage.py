@@ -9,9 +9,9 @@ import shutil
 import subprocess
 import sys
 
-ROOT = os.path.join(os.path.dirname(os.path.abspath(__file__)), "../../..")
-sys.path.append(os.path.join(ROOT, "tests/compat"))
-import cluster  # pylint: disable=import-error,wrong-import-position
+import cluster
+
+ROOT = str(cluster.ROOT)
 
 
 class Storage:

@@ -7,7 +7,8 @@ import signal
 import socket
 import unittest
 
-from http_cluster import BIN, PATIENCE_S, ClusterTest, get, until
+from cluster import BIN, PATIENCE_S, get, until
+from cluster_test import ClusterTest
 
 
 def request(target="/livez", headers="", method="GET"):

@@ -9,7 +9,8 @@ import unittest
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
-from http_cluster import BIN, PATIENCE_S, ClusterTest, until
+from cluster import BIN, PATIENCE_S, until
+from cluster_test import ClusterTest
 
 
 class Supervision(ClusterTest):

@@ -1,6 +1,6 @@
 """Measures scrapes of a node with a million locks, and what HTTP clients do to its leases.
 
-usage: LOCKSTEP_BINARY_DIR=build/release python3 tests/features/http/scrape_cost.py
+usage: tests/python tests/features/http/scrape_cost.py
 """
 
 import contextlib
@@ -12,7 +12,8 @@ import statistics
 import time
 import unittest
 
-from http_cluster import BIN, PATIENCE_S, ClusterTest, until
+from cluster import BIN, PATIENCE_S, until
+from cluster_test import ClusterTest
 
 LOCKS = 1000000
 ROUNDS = 3

@@ -9,10 +9,8 @@ import os
 import re
 import sys
 
+import cluster
 from raw_client import FENCE_CHECK, LIMIT_REACHED, OVERLOADED, WINDOW_FULL, Session
-
-sys.path.append(os.path.join(os.path.dirname(os.path.abspath(__file__)), "../../compat"))
-import cluster  # pylint: disable=import-error,wrong-import-position,wrong-import-order
 
 # Only limits may close a connection, also on a slow machine.
 SETTINGS = {"check_invariants": "sampled", "idle_timeout": "1h", "frame_timeout": "10m",

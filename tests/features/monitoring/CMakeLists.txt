@@ -3,7 +3,7 @@ lockstep_link_into("${CMAKE_BINARY_DIR}/include/test_counting" "${PROJECT_SOURCE
 lockstep_test(counting SOURCES counting_test.c ../../unit/node/test_core_harness.c LINK lockstep_core)
 
 find_package(Python3 REQUIRED COMPONENTS Interpreter)
-set(python "${CMAKE_COMMAND}" -E env "PYTHONPATH=${PROJECT_SOURCE_DIR}/tests/features/http" "${Python3_EXECUTABLE}" -B)
+set(python Python3::Interpreter -B)
 set(script "${CMAKE_CURRENT_SOURCE_DIR}/with_prometheus.py")
 lockstep_command_test(prometheus_dashboard COMMAND ${python} "${script}" Dashboard LABELS system TIMEOUT 300)
 lockstep_command_test(prometheus_alerts COMMAND ${python} "${script}" Alerts LABELS long TIMEOUT 900)

@@ -17,7 +17,8 @@ import unittest
 import urllib.parse
 from pathlib import Path
 
-from http_cluster import BIN, PATIENCE_S, ROOT, ClusterTest, get, until
+from cluster import BIN, PATIENCE_S, ROOT, get, until
+from cluster_test import ClusterTest
 
 FILES = ROOT / "deploy/monitoring"
 RULES = (FILES / "alerts.yml").read_text()
@@ -175,9 +176,9 @@ class Alerts(Monitored):
         control = self.directory / "disk"
         control.write_bytes(struct.pack("7I", 0, 80000, 0, 0, 0, 0, 0))  # see disk_faults.c
         node.stop()
-        node.start({"LD_PRELOAD": str(BIN.parent / "tests/torture_disk_faults.so"),
-                    "LOCKSTEP_TORTURE_DISK": str(control),
-                    "ASAN_OPTIONS": "verify_asan_link_order=0"})
+        node.start(environment={"LD_PRELOAD": str(BIN.parent / "tests/torture_disk_faults.so"),
+                                "LOCKSTEP_TORTURE_DISK": str(control),
+                                "ASAN_OPTIONS": "verify_asan_link_order=0"})
         node.becomes("/readyz", 200)
         self.hold("busy", "--ttl=1m")
 

@@ -3,15 +3,11 @@
 import collections
 import itertools
 import json
-import sys
-from pathlib import Path
 
-from gates import Gate
-
-sys.path += [str(Path(__file__).resolve().parents[1] / folder) for folder in ("http", "limits")]
-# pylint: disable=import-error,wrong-import-position,wrong-import-order
 import raw_client as raw
-from http_cluster import BIN, PATIENCE_S, ClusterTest, until
+from cluster import PATIENCE_S, until
+from cluster_test import ClusterTest
+from gates import Gate
 
 STATUS, TRANSFER = 40, 41
 Status = collections.namedtuple("Status", "leader_id commit_index time_ms relayed_count")
@@ -53,19 +49,14 @@ class GatedTest(ClusterTest):
     def start(self, *settings, steady=True):
         """Returns the leader and a follower. If `steady`, a slow machine changes neither role."""
         self.addCleanup(raw.Connection.close_all)
-        for node in self.plan(3):
-            node.address = f"127.0.0.1:{node.port}"
+        for node in self.plan(3, http=False):
             node.gate = self.enterContext(Gate(node.port))
         peers = ",".join(f"{node.number}=127.0.0.1:{node.peer_port}/{node.gate.address}"
                          for node in self.nodes)
         for node in self.nodes:
             timeout = "20s" if steady and node.number != 1 else "500ms"
-            node.process = self.spawn(
-                f"node-{node.number}", BIN / "lockstepd", "--cluster=test", f"--peers={peers}",
-                f"--node-id={node.number}", f"--data-dir={node.data}", "--log-segment=1MiB",
-                f"--listen={node.address}", f"--peer-listen=127.0.0.1:{node.peer_port}",
-                f"--election-timeout={timeout}", "--shutdown-timeout=0ms",
-                *(setting.replace("NODE", str(node.number)) for setting in settings))
+            node.settings += (setting.replace("NODE", str(node.number)) for setting in settings)
+            node.start(peers=peers, election_timeout=timeout, shutdown_timeout="0ms")
         self.use(*(node.gate for node in self.nodes))
         until(lambda: any("event=formed formation=" in node.log() for node in self.nodes),
               "the formation")

@@ -8,9 +8,10 @@ import subprocess
 import sys
 import unittest
 
-from gated_cluster import BIN, ClusterTest, hand_over, until
+from cluster import BIN, SKIPPED, until
+from cluster_test import ClusterTest
+from gated_cluster import hand_over
 
-SKIPPED = 77
 # Besides loopback, the machine has only an IPv6 address.
 PREPARE = ("ip link set lo up && ip address add fd00::1/64 dev lo nodad && "
            "mount --bind /dev/null /etc/hosts")

@@ -10,8 +10,7 @@ import resource
 import subprocess
 import sys
 
-sys.path.append(os.path.join(os.path.dirname(os.path.abspath(__file__)), "../../compat"))
-import cluster  # pylint: disable=import-error,wrong-import-position
+import cluster
 
 check = cluster.check
 BIN = f"{cluster.CURRENT}/bin"

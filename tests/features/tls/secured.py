@@ -9,12 +9,11 @@ import ssl
 import subprocess
 import sys
 
-sys.path.append(os.path.join(os.path.dirname(os.path.abspath(__file__)), "../../compat"))
-import cluster  # pylint: disable=import-error,wrong-import-position
+import cluster
 
 check = cluster.check
 wait_until = cluster.wait_until
-PROGRAMS = os.path.abspath(cluster.CURRENT)
+PROGRAMS = cluster.CURRENT
 CLUSTER_ID = 7
 PRINTED = []  # by all commands
 

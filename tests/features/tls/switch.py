@@ -6,11 +6,12 @@ With --released, the nodes begin with the first release, which knows nothing of 
 import os
 import sys
 
-from secured import PROGRAMS, Load, Nodes, cluster, command, run, wait_until
+import release
+from secured import PROGRAMS, Load, Nodes, command, run, wait_until
 
 
 def test(directory):
-    first = cluster.released() if "--released" in sys.argv else PROGRAMS
+    first = release.released() if "--released" in sys.argv else PROGRAMS
     with Nodes(directory, 3) as nodes:
         os.environ["LOCKSTEP_ENDPOINTS"] = nodes.endpoints
         nodes.start_all(first, log_segment="1MiB")
