@@ -10,6 +10,7 @@ import subprocess
 import sys
 import tempfile
 import unittest
+from xml.etree import ElementTree
 
 HERE = os.path.dirname(os.path.abspath(__file__))
 BIN = sys.argv[1] if len(sys.argv) == 2 else None
@@ -32,6 +33,7 @@ WORKLOADS = ("w1", "w2", "w3", "w4", "w7")
 
 
 sys.path.insert(0, HERE)
+from measure import summary # noqa: E402  # pylint: disable=wrong-import-position
 from measure.report import comparison, floors, targets # noqa: E402  # pylint: disable=wrong-import-position
 
 
@@ -67,7 +69,7 @@ class Smoke(unittest.TestCase):
             self.assertEqual([name for name in os.listdir(directory) if name.startswith("lockstep-bench-")], [])
 
     def check_page(self, records: str, page: str) -> None:
-        """A page gets the figures, without what follows from them."""
+        """A page gets the summary and its chart, without the targets."""
         with open(page, "w", encoding="utf-8") as file:
             file.write("before\n<!-- generated: results -->\nold\n<!-- end -->\nbehind\n")
         result = run("--report", records, "--doc", page)
@@ -75,9 +77,10 @@ class Smoke(unittest.TestCase):
         self.assertIn("\nTargets\n", result.stdout)
         with open(page, encoding="utf-8") as file:
             text = file.read()
-        self.assertRegex(text, r"(?s)^before\n<!-- generated.*\| lockstep \| default \| 5 \|.*<!-- end -->\nbehind\n$")
+        self.assertRegex(text, r"(?s)^before\n<!-- generated.*\| Lockstep \|.*<!-- end -->\nbehind\n$")
         self.assertNotIn("Targets", text)
         self.assertNotIn("old", text)
+        self.assertTrue(os.path.exists(os.path.join(os.path.dirname(page), "pictures", "throughput.svg")))
 
     def test_heavy_neighbours_and_growth(self):
         """Each heavy neighbour does its part while the bystander is measured."""
@@ -110,7 +113,7 @@ class Smoke(unittest.TestCase):
         """Medians are compared, with the best mode of the others, and in the right direction."""
         records = [cycles("lockstep", "default", rate, 1000, 3.6) for rate in (39000, 90000, 41000)]
         records += [cycles("zookeeper", "lean", 5000, 9000, 3), cycles("zookeeper", "recipe", 10250, 4000, 3),
-                    cycles("etcd35", "best", 7000, 4000, 3), cycles("redis", "pubsub", 20500, 2000, 3)]
+                    cycles("etcd35", "lean", 7000, 4000, 3), cycles("redis", "pubsub", 20500, 2000, 3)]
         judged = targets(records)
         for line in ("over best ZooKeeper | 4x | at least 4x | met |", "over best etcd | 5.86x | at least 6x | NOT MET |",
                      "over Redis | 2x | at least 1x | met |", "p99 of 256 clients over that of Redis | 0.5x | at most 1x | met |",
@@ -133,6 +136,24 @@ class Smoke(unittest.TestCase):
         self.assertIn(f"{on_4} Redis | 0.8x | at least 1x | NOT MET |", targets(records))
         self.assertIn(f"{on_4} that of Redis | 2x | at most 1x | NOT MET |", targets(records))
         self.assertIn("cycles/s of 256 clients over Redis | 2x | at least 1x | met |", targets(records))
+
+    def test_like_with_like(self):
+        """Ratios, summary and chart never set own connections against shared ones."""
+        records = [cycles("lockstep", "default", 40000, 2000, 3), cycles("lockstep", "shared", 80000, 1000, 3),
+                   cycles("etcd35", "best", 8000, 4000, 3), cycles("etcd35", "lean", 5000, 9000, 3),
+                   cycles("etcd35", "recipe", 4000, 8000, 3), cycles("zookeeper", "best", 10000, 4000, 3),
+                   cycles("redis", "pubsub", 20000, 2000, 3), cycles("redis", "shared", 100000, 500, 3)]
+        for line in ("redis shared | cycles/s 0.80x", "redis pubsub | cycles/s 2.00x", "etcd35 best | cycles/s 10.00x",
+                     "etcd35 lean | cycles/s 8.00x", "zookeeper best | cycles/s 4.00x"):
+            self.assertIn(line, comparison(records))
+        self.assertNotIn("redis shared", comparison(records[:1] + records[2:]))
+        self.assertIn("cycles/s of 256 clients over best etcd | 8x |", targets(records))
+        for line in ("a connection each: cycles/s | 40,000 | 5,000 | 10,000 | 20,000 |",
+                     "on 4 connections: cycles/s | 80,000 | 8,000 | not measured | 100,000 |",
+                     "p99 | 2.0 ms | 8.0 ms | 4.0 ms | 2.0 ms |"):
+            self.assertIn(line, summary.table(records))
+        bars = ElementTree.fromstring(summary.chart(records)).findall("{*}rect")[1:]
+        self.assertEqual([int(one.get("width")) for one in bars], [200, 100, 50, 25, 500, 400, 40])
 
     def test_probe(self):
         with tempfile.TemporaryDirectory() as directory:

@@ -185,12 +185,18 @@ def ratio(ours, theirs, better):
     return f"{above / below:.2f}x" if below > 0 else "-"
 
 
+def shares_connections(peer: str, mode: str) -> bool:
+    """Whether the clients of this mode share four connections. In the others, each has its own."""
+    return mode == "shared" or (peer in ("etcd", "etcd35") and mode == "best")
+
+
 def comparison(records):
-    """How many times better we are than each of the others, in each of its modes; "" if there are no others."""
+    """How many times better we are than each mode of the others, with the same kind of connections; "" if there are none."""
     groups = grouped(records)
     lines = []
     for (workload, peer, mode, clients), found in groups.items():
-        ours = groups.get((workload, "lockstep", "default", clients))
+        our_mode = "shared" if shares_connections(peer, mode) else "default"
+        ours = groups.get((workload, "lockstep", our_mode, clients))
         if peer == "lockstep" or not ours or workload not in COMPARED:
             continue
         values = [f"{what} {ratio(median(ours, value), median(found, value), better)}" for what, value, better in COMPARED[workload]]
@@ -211,10 +217,5 @@ def joined(*parts: str) -> str:
     return "\n\n".join(part for part in parts if part)
 
 
-def figures(machine_line: str, records: list) -> str:
-    """What was measured, without the ratios and targets that follow from it."""
-    return joined(machine_line, tables(records), floors(records))
-
-
 def whole_report(machine_line, records):
-    return joined(figures(machine_line, records), comparison(records), targets(records))
+    return joined(machine_line, tables(records), floors(records), comparison(records), targets(records))

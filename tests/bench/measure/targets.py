@@ -58,7 +58,7 @@ def throughput(medians):
     """The best that each service can do. Shared connections are compared with shared ones only."""
     yield from throughput_of(medians, "shared", "256 clients on 4 connections", "shared", ((ETCD, "best", "best etcd", 6),))
     yield from throughput_of(medians, "default", "256 clients", "pubsub",
-                             ((("zookeeper",), None, "best ZooKeeper", 4), (ETCD, None, "best etcd", 6)))
+                             ((("zookeeper",), None, "best ZooKeeper", 4), (ETCD, "lean", "best etcd", 6)))
 
 
 def throughput_of(medians, mode, how, redis_mode, replicated):
