@@ -11,3 +11,6 @@ lockstep_command_test(readme_tour
 lockstep_command_test(manual
     COMMAND Python3::Interpreter -B "${CMAKE_CURRENT_SOURCE_DIR}/manual.py" "$<TARGET_FILE_DIR:lockstepd>"
     LABELS tidy TIMEOUT 300)
+lockstep_command_test(docs_pictures
+    COMMAND Python3::Interpreter -B "${CMAKE_CURRENT_SOURCE_DIR}/page_pictures_test.py"
+    LABELS tidy TIMEOUT 60)

@@ -6,6 +6,7 @@ usage: docs.py --bin DIR [--cc COMPILER] [--write] [CHECK...]
 The checks, all of them if none is named:
 
   links      relative links lead to files, and their anchors to headings
+  pictures   each picture is a valid file with an alternative text, and a page shows each one of docs/pictures
   tables     the tables between "generated" and "end" in docs/settings.md, docs/messages.md and docs/limits.md match the
              code, and the last one has all limits
   alerts     each alert links to its paragraph, and deploy/monitoring uses metrics that exist
@@ -28,6 +29,7 @@ import tempfile
 
 import limits_table
 import metrics_page
+import page_pictures
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 SETTINGS = ROOT / "docs" / "settings.md"
@@ -102,6 +104,12 @@ def check_links(checker):
                     checker.problem(page, number, f"{target} leads to nothing")
                 elif anchor and anchor not in anchors(linked):
                     checker.problem(page, number, f"{target}: there is no such heading")
+
+
+def check_pictures(checker):
+    """Pictures can be shown."""
+    for path, number, text in page_pictures.problems(pages(), ROOT / "docs" / "pictures"):
+        checker.problem(path, number, text)
 
 
 # ---- generated tables ----
@@ -299,6 +307,7 @@ def check_files(checker):
 
 CHECKS = {
     "links": check_links,
+    "pictures": check_pictures,
     "tables": check_tables,
     "alerts": metrics_page.check_alerts,
     "events": check_events,
