@@ -1,4 +1,4 @@
-# The packages and the image on fresh Debian systems. docs/install.md says what these tests need.
+# The packages and the image on fresh Debian systems. docs/testing.md says what these tests need.
 if(lockstep_sanitizers OR LOCKSTEP_COVERAGE)
     return()
 endif()
