@@ -7,6 +7,8 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "common/utf8.h"
+
 #define KEY_BYTES_RULE "[A-Za-z0-9._:/@-]"
 
 bool error_set(struct proto_error *error, enum proto_status status, const char *format, ...)
@@ -48,62 +50,18 @@ bool proto_key_valid(struct proto_bytes key)
     return key.size >= PROTO_KEY_BYTES_MIN && key.size <= PROTO_KEY_BYTES_MAX && key_bytes_valid(key);
 }
 
-/* Length of the UTF-8 sequence that `byte` begins, with the payload bits of its first byte; 0 if it begins none. */
-static unsigned sequence_length(uint8_t byte, uint32_t *ret_bits)
-{
-    if (byte < 0x80) {
-        *ret_bits = byte;
-        return 1;
-    }
-    if (byte >= 0xC2 && byte < 0xE0) {
-        *ret_bits = byte & 0x1Fu;
-        return 2;
-    }
-    if (byte >= 0xE0 && byte < 0xF0) {
-        *ret_bits = byte & 0x0Fu;
-        return 3;
-    }
-    if (byte >= 0xF0 && byte < 0xF5) {
-        *ret_bits = byte & 0x07u;
-        return 4;
-    }
-    return 0;
-}
-
-/* RFC 3629: no overlong forms, no surrogates, nothing above U+10FFFF. @return the code point or -1. */
-static int64_t code_point_take(const uint8_t *data, uint32_t size, unsigned *ret_length)
-{
-    static const uint32_t least[] = {0, 0, 0x80, 0x800, 0x10000};
-    uint32_t point = 0;
-    unsigned length = sequence_length(data[0], &point);
-    if (length == 0 || length > size) {
-        return -1;
-    }
-    for (unsigned i = 1; i < length; i++) {
-        if ((data[i] & 0xC0) != 0x80) {
-            return -1;
-        }
-        point = point << 6 | (data[i] & 0x3Fu);
-    }
-    if (point < least[length] || (point >= 0xD800 && point <= 0xDFFF) || point > 0x10FFFF) {
-        return -1;
-    }
-    *ret_length = length;
-    return point;
-}
-
 bool proto_text_valid(struct proto_bytes text, uint32_t size_min, uint32_t size_max)
 {
     if (text.size < size_min || text.size > size_max) {
         return false;
     }
     for (uint32_t at = 0; at < text.size;) {
-        unsigned length = 0;
-        int64_t point = code_point_take(text.data + at, text.size - at, &length);
-        if (point < 0x20 || (point >= 0x7F && point <= 0x9F)) {
+        uint32_t point = 0;
+        size_t length = utf8_decode(text.data + at, text.size - at, &point);
+        if (length == 0 || utf8_is_control(point)) {
             return false;
         }
-        at += length;
+        at += (uint32_t)length;
     }
     return true;
 }
