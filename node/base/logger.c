@@ -57,7 +57,7 @@ static size_t escape(const unsigned char *text, char out[16])
         (void)snprintf(out, 16, "\\%c", text[0]);
     } else if (text[0] == '\n' || text[0] == '\r' || text[0] == '\t') {
         (void)snprintf(out, 16, "\\%c", text[0] == '\n' ? 'n' : text[0] == '\r' ? 'r' : 't');
-    } else if (utf8_is_control(code)) {
+    } else if (utf8_is_unsafe(code)) {
         (void)snprintf(out, 16, "\\u%04x", (unsigned)code);
     } else {
         memcpy(out, text, size);

@@ -130,7 +130,8 @@ bool formation_run(struct core *core, struct local_time now)
         char id[24]; /* as text: readers of JSON may not have whole numbers of 64 bits */
         (void)snprintf(id, sizeof(id), "%" PRIu64, upgrade.formation_id);
         core_log(core, LOGGER_INFO, "formed",
-                 LOGGER_FIELDS(LOGGER_TEXT("formation", id), LOGGER_NUMBER("level", upgrade.level),
+                 LOGGER_FIELDS(LOGGER_TEXT("formation", id),
+                               LOGGER_NUMBER("feature_level", upgrade.level),
                                LOGGER_NUMBER("fences_from", upgrade.token_floor)));
     }
     formation->decided_term = core->term;

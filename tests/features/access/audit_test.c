@@ -63,12 +63,26 @@ static void a_flood_of_rejections_is_counted(void **state)
     assert_int_equal(LINES(admin, "stage=authorise suppressed=7\n"), 1);
 }
 
+static void owners_cannot_reorder_or_end_a_line(void **state)
+{
+    struct user *admin = *state;
+    struct user web = user_connect(admin->h, "uri:web", "");
+    struct proto_request open = opening(TTL_MS);
+    static const uint8_t owner[] = {'a', 0xE2, 0x80, 0xAE, 'b', 0xE2, 0x80, 0xA8, 0xC3, 0xB6};
+    open.body.session_open.owner = (struct proto_bytes){owner, sizeof owner};
+    admin->h->core->options.audit = CORE_AUDIT_ALL;
+    EXPECT(&web, open, OK);
+    EXPECT(&web, trying("a"), OK);
+    assert_int_equal(LINES(admin, "owner=\"a\\u202eb\\u2028\xC3\xB6\""), 1);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         ACCESS_TEST(changes_and_rejections_name_who_and_what),
         ACCESS_TEST(each_grant_has_an_end),
         ACCESS_TEST(a_flood_of_rejections_is_counted),
+        ACCESS_TEST(owners_cannot_reorder_or_end_a_line),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

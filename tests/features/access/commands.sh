@@ -124,7 +124,7 @@ for pid in "${nodes[@]}"; do
 done
 
 story "the audit log"
-cat audit-* | python3 -m json.tool --json-lines >/dev/null || fail "the audit log is not JSON"
+"$source_dir/tests/features/access/log_fields.py" audit-* ./?.log || fail "a line is not JSON, or has a field twice"
 for line in "admin_answer.*$uri/admin.*$(sha256sum access.conf | cut -c 1-64)\",\"observe\":false,\"result\":\"OK" \
     'rejected.*"peer":"127.*/web".*"key":"deploy/db","result":"DENIED"' 'granted.*password:ci.*ci/held'; do
     grep -q "$line" audit-?.old || fail "the audit log lacks $line"
