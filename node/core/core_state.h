@@ -76,7 +76,6 @@ struct core {
     struct dispatch dispatch;
     struct core_complaints complaints;
     struct admission_state_max state_max;
-    struct rate_window admin; /* an administrator's operations that were accepted */
     uint64_t events_sent;
     struct counting counting;
 

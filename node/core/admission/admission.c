@@ -95,7 +95,7 @@ static void hand_over(struct core *core, struct request *request)
     }
     core->dirty = true;
     if (request_is_of_admin(request)) {
-        audit_request(core, request); /* never left out: admission_limit.c bounds how many there are */
+        audit_request(core, request); /* never left out: admission_rate.c bounds how many there are */
     }
     if (proto_operation_find(request->message.kind)->served_by == PROTO_LOG) {
         proposer_add(core, request);

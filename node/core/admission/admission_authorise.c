@@ -7,7 +7,9 @@
  *   A4  No rule is needed to keep or return what a session has, or to ask whether it still has it.
  *   A5  DENIED means that no copy of the request was executed or is under way here. A client would
  *       otherwise forget an acquire that holds a lock.
- *   A6  Without a rule or a live session, all callers together add few commands to the log. */
+ *   A6  Without a rule or a live session, all callers together add few commands to the log.
+ *   A7  What a node answers by itself, it neither allows nor denies by rules that may be outdated or
+ *       missing (replica_current.c). Administrators and the node's own monitoring need no rules. */
 #include <inttypes.h>
 #include <openssl/crypto.h>
 #include <stdio.h>
@@ -15,6 +17,7 @@
 #include "common/assert.h"
 #include "node/core/core_state.h"
 
+enum { OUTDATED_RETRY_MS = 50 };
 enum { UNDECIDED_RETRY_MS = 20, UNPROVEN_WINDOW_MS = 100, UNPROVEN_PER_WINDOW_MAX = 100 };
 
 /* What the rules must say about the caller. */
@@ -24,6 +27,11 @@ struct need {
     struct proto_bytes key;
     bool is_prefix;
 };
+
+static bool is_authenticated(const struct caller *caller)
+{
+    return caller->identity != NULL && caller->password != PASSWORD_ENDED;
+}
 
 /* An operation without a key concerns all keys: it has the empty prefix. */
 static struct need on_key(enum rules_verb verb, const struct request *request)
@@ -53,7 +61,7 @@ static struct need on_own(const struct core *core, const struct request *request
         return on_session(core, caller, body->session_get.session_id);
     }
     LOCKSTEP_ASSERT(request->message.kind == PROTO_REQUEST_GET);
-    if (caller->identity == NULL && caller->session_id != body->request_get.session_id) {
+    if (!is_authenticated(caller) && caller->session_id != body->request_get.session_id) {
         return on_all_keys(RULES_READ);
     }
     return on_session(core, caller, body->request_get.session_id);
@@ -98,9 +106,8 @@ static bool is_met(const struct core *core, const struct caller *caller, const s
         return false;
     }
     if (core->access.rules[slot].version == 0) {
-        bool authenticated = caller->identity != NULL && caller->password != PASSWORD_ENDED;
         return caller->names == NULL ||
-               (authenticated && need->kind != NEEDS_ADMINISTRATOR && need->verb != RULES_BREAK);
+               (is_authenticated(caller) && need->kind != NEEDS_ADMINISTRATOR && need->verb != RULES_BREAK);
     }
     if (listed == NULL || need->kind == NEEDS_ADMINISTRATOR) {
         return false;
@@ -137,7 +144,7 @@ static void explain(const struct request *request, const struct need *need, enum
     enum { SIZE = PROTO_DETAIL_BYTES_MAX, KEY_BYTES = 100 };
     const struct caller *caller = &request->connection->caller;
     const char *operation = proto_operation_find(request->message.kind)->name;
-    if (caller->identity == NULL || caller->password == PASSWORD_ENDED) {
+    if (!is_authenticated(caller)) {
         explain_identity(caller, why, SIZE);
     } else if (need->kind == NEEDS_ADMINISTRATOR) {
         (void)snprintf(why, SIZE, "%s is for administrators, and %.120s is not in the setting administrators",
@@ -238,6 +245,32 @@ static bool is_exempt(struct core *core, struct request *request, uint64_t sessi
 
 /* ---- the stage ---- */
 
+/* A7. The leader's own answers go through the log, or wait for a proof that it still leads. */
+static bool knows_rules(struct core *core, struct request *request)
+{
+    struct core_access *access = &core->access;
+    const struct caller *caller = &request->connection->caller;
+    if (caller->administrator || caller->monitors || request->message.kind == PROTO_PING ||
+        admission_needs_leader(&request->message)) {
+        return true;
+    }
+    if (access->asked.ms != core->now.ms) {
+        access->asked = core->now;
+        core->replica.status(core->replica.ctx, &core->status);
+        access->is_current = core->now.ms < core->status.current_until.ms;
+    }
+    if (access->is_current) {
+        return true;
+    }
+    /* The leader can answer a query instead. Everything else is about this node. */
+    bool is_query = proto_operation_find(request->message.kind)->served_by == PROTO_QUERY;
+    request_refuse(core, request, is_query ? PROTO_STATUS_NOT_LEADER : PROTO_STATUS_OVERLOADED,
+                   "this node has not caught up with a leader, so its access rules may be outdated: "
+                   "it answers only administrators",
+                   is_query ? 0 : OUTDATED_RETRY_MS);
+    return false;
+}
+
 bool admission_authorise(struct core *core, struct request *request)
 {
     const struct proto_operation *operation = proto_operation_find(request->message.kind);
@@ -247,7 +280,7 @@ bool admission_authorise(struct core *core, struct request *request)
     if (!core->options.tls) {
         return true;
     }
-    if (!admission_route(core, request)) { /* a follower's rules may be out of date */
+    if (!admission_route(core, request) || !knows_rules(core, request)) {
         return false;
     }
     caller_resolve(core, caller);

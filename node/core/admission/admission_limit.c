@@ -22,7 +22,7 @@ struct limit {
     const char *advice;
 };
 
-enum { IN_FLIGHT_RETRY_MS = 100, WAITS_RETRY_MS = 1000, ADMIN_WINDOW_MS = 1000 };
+enum { IN_FLIGHT_RETRY_MS = 100, WAITS_RETRY_MS = 1000 };
 
 static size_t with_room(size_t limit, const struct request *request)
 {
@@ -60,17 +60,6 @@ static void refuse(struct core *core, struct request *request, const struct limi
                                 LOGGER_TEXT("peer", request->connection->name),
                                 LOGGER_TEXT("limit", limit->name), LOGGER_NUMBER("value", limit->value)));
     request_refuse(core, request, PROTO_STATUS_OVERLOADED, detail, retry_ms);
-}
-
-/* Each of an administrator's operations is in the log, with its reason, or it is not carried out: so the limit of what is
- * written is one of what is accepted. @return 0, or after how many milliseconds to come back. */
-static uint64_t admin_wait(struct core *core, const struct request *request)
-{
-    if (!request_is_of_admin(request) ||
-        rate_window_take(&core->admin, core->now.ms, ADMIN_WINDOW_MS, REQUEST_ADMIN_PER_SECOND_MAX)) {
-        return 0;
-    }
-    return core->admin.begin_ms + ADMIN_WINDOW_MS - core->now.ms;
 }
 
 /* Whether a limit leaves no room for the request. Waiting acquires do not count (L1). */
@@ -165,13 +154,6 @@ bool admission_limit(struct core *core, struct request *request)
     if (wait_ms > 0) {
         struct limit limit = {"the connection", "request-rate-max", core->options.requests_per_second_max,
                               "send fewer requests per second, or raise it on all nodes"};
-        refuse(core, request, &limit, wait_ms);
-        return false;
-    }
-    wait_ms = admin_wait(core, request);
-    if (wait_ms > 0) {
-        struct limit limit = {"the node", "its limit for administrators' operations per second",
-                              REQUEST_ADMIN_PER_SECOND_MAX, "send fewer"};
         refuse(core, request, &limit, wait_ms);
         return false;
     }

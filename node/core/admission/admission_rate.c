@@ -7,10 +7,15 @@
  *   T3  After a renewal, the connection may ask for each lock of the session without rate-max, and
  *       for a few that it has lost. Otherwise a holder might never learn of a forced release.
  *   T4  A connection pauses after each REJECTIONS_PER_PAUSE rejected renewals. A client that ignores
- *       them would keep the loop busy. Its session lives on, because a later renewal passes. */
+ *       them would keep the loop busy. Its session lives on, because a later renewal passes.
+ *   T5  An administrative operation is logged, or it is not executed. So their number is limited.
+ *       Only those count that have passed all other rates. Administrators have a limit of their
+ *       own, which no identity with a rule `break` can use up. */
+#include <stdio.h>
+
 #include "node/core/core_state.h"
 
-enum { REJECTIONS_PER_PAUSE = 16 };
+enum { REJECTIONS_PER_PAUSE = 16, ADMIN_WINDOW_MS = 1000 };
 enum { RENEWALS_PER_TTL = 10, LOST_LOCKS_MAX = 16, MS_NS = 1000 * 1000, SECOND_NS = 1000 * MS_NS };
 
 static uint64_t later(uint64_t left, uint64_t right)
@@ -75,7 +80,7 @@ static bool reject(struct core *core, struct request *request, const char *why, 
     return false;
 }
 
-bool admission_rate(struct core *core, struct request *request)
+static bool passes_identity_rates(struct core *core, struct request *request)
 {
     enum proto_kind kind = request->message.kind;
     char why[PROTO_DETAIL_BYTES_MAX];
@@ -109,4 +114,33 @@ bool admission_rate(struct core *core, struct request *request)
         audit_observed(core, request, why);
     }
     return true;
+}
+
+/* T5 */
+static bool passes_admin_rate(struct core *core, struct request *request)
+{
+    struct core_access *access = &core->access;
+    struct rate_window *window =
+        request->connection->caller.administrator ? &access->administrators : &access->others;
+    if (!request_is_of_admin(request) ||
+        rate_window_take(window, core->now.ms, ADMIN_WINDOW_MS, REQUEST_ADMIN_PER_SECOND_MAX)) {
+        return true;
+    }
+    static const char limit[] = "its limit for administrators' operations per second";
+    char why[PROTO_DETAIL_BYTES_MAX];
+    (void)snprintf(why, sizeof why, "the node has reached %s, which is %d: send fewer", limit,
+                   REQUEST_ADMIN_PER_SECOND_MAX);
+    core_complain(core, CORE_OVERLOADED,
+                  LOGGER_FIELDS(LOGGER_NUMBER("connection", request->connection->id),
+                                LOGGER_TEXT("peer", request->connection->name),
+                                LOGGER_TEXT("limit", limit),
+                                LOGGER_NUMBER("value", REQUEST_ADMIN_PER_SECOND_MAX)));
+    request_refuse(core, request, PROTO_STATUS_OVERLOADED, why,
+                   window->begin_ms + ADMIN_WINDOW_MS - core->now.ms);
+    return false;
+}
+
+bool admission_rate(struct core *core, struct request *request)
+{
+    return passes_identity_rates(core, request) && passes_admin_rate(core, request);
 }

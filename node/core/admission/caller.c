@@ -206,3 +206,15 @@ bool caller_is(const struct caller *caller, const struct fsm_identity *identity)
            (caller->identity != NULL && strcmp(caller->identity, identity->name) == 0) ||
            has_name(caller, identity->name, strlen(identity->name));
 }
+
+void caller_conceal(const struct caller *caller, struct proto_session_row *row)
+{
+    if (caller->password == PASSWORD_ENDED && !caller->administrator &&
+        caller->session_id != row->session_id) {
+        *row = (struct proto_session_row){.session_id = row->session_id,
+                                          .owner = proto_text(""),
+                                          .ttl_ms = row->ttl_ms,
+                                          .lock_delay_ms = row->lock_delay_ms,
+                                          .last_request_id = row->last_request_id};
+    }
+}

@@ -2,10 +2,13 @@
  *
  *   W1  An identity is a name in a verified certificate, or a password that came through TLS.
  *   W2  What follows from rules and passwords is worked out again after each change of them. So a
- *       change closes no connection, and is in force from the next request on. */
+ *       change closes no connection, and is in force from the next request on.
+ *   W3  A password that has ended may have leaked. Until it has shown a session's secret, it learns
+ *       only what it needs to take that session over from a handle. */
 #ifndef LOCKSTEP_NODE_CORE_ADMISSION_CALLER_H
 #define LOCKSTEP_NODE_CORE_ADMISSION_CALLER_H
 
+#include "node/base/local_time.h"
 #include "node/base/rate_window.h"
 #include "protocol/access/password.h"
 #include "raft_fsm/access_state.h"
@@ -45,6 +48,9 @@ struct core_rules {
 struct core_access {
     uint64_t version; /* of the state machine, when `rules` were made */
     struct core_rules rules[FSM_RULES_SLOTS];
+    struct rate_window administrators, others; /* admission_rate T5 */
+    struct local_time asked; /* when the replica last said */
+    bool is_current;         /* whether the state is: admission_authorise A7 */
     struct rate_window unproven; /* admission_authorise A6 */
     uint64_t undecided;        /* authorised commands that are not applied yet, */
     uint64_t undecided_before; /* and those of them from before the last change */
@@ -63,6 +69,8 @@ void caller_join_names(const struct caller *caller, char *ret_text, size_t size)
 void caller_resolve(struct core *core, struct caller *caller);
 /* Whether it may use the sessions of `identity`, given their secrets. NULL: those without one. */
 bool caller_is(const struct caller *caller, const struct fsm_identity *identity);
+/* W3: for the answer to session.get. */
+void caller_conceal(const struct caller *caller, struct proto_session_row *row);
 void caller_done(struct caller *caller);
 
 #endif

@@ -45,6 +45,9 @@ static uint64_t answer_query(struct core *core, struct request *request)
     struct proto_reply reply = {.id = 0};
     uint64_t work = fsm_query(core->fsm, time_of(core, request), &request->message, &core->rows, &reply);
     reply.applied_index = core->applied_index;
+    if (reply.kind == PROTO_SESSION_GET && reply.status == PROTO_STATUS_OK) {
+        caller_conceal(&request->connection->caller, &core->rows.sessions[0]);
+    }
     if (reply.kind == PROTO_ACCESS_GET) {
         reply.body.access.enforced = core->options.tls;
     }

@@ -13,3 +13,5 @@ lockstep_test(access_failovers SOURCES failovers_test.c LINK access_fixture)
 lockstep_test(access_audit_file SOURCES audit_file_test.c LINK lockstep_base LABELS unit tsan)
 
 lockstep_command_test(access_commands COMMAND "${CMAKE_CURRENT_SOURCE_DIR}/commands.sh" LABELS system TIMEOUT 300)
+lockstep_command_test(access_restart COMMAND "${CMAKE_CURRENT_SOURCE_DIR}/restart.sh" LABELS system TIMEOUT 300)
+lockstep_command_test(access_log_fields COMMAND "${CMAKE_CURRENT_SOURCE_DIR}/log_fields.py" LABELS unit)

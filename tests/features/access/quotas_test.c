@@ -154,11 +154,31 @@ static void invented_sessions_cannot_fill_the_log(void **state)
     EXPECT(&stranger, question, DENIED);
 }
 
+/* admission_rate T5 */
+static void force_releases_do_not_lock_out_others(void **state)
+{
+    struct user *admin = *state;
+    apply_rules(admin, "[slow]\nidentity = uri:slow\nbreak = *\nrate-max = 1\n"
+                       "[fast]\nidentity = uri:fast\nbreak = *\n");
+    struct user slow = user_connect(admin->h, "uri:slow", "");
+    struct user fast = user_connect(admin->h, "uri:fast", "");
+    EXPECT(&slow, breaking("a"), NOT_FOUND);
+    for (unsigned i = 0; i < REQUEST_ADMIN_PER_SECOND_MAX; i++) {
+        EXPECT(&slow, breaking("a"), OVERLOADED);
+    }
+    for (unsigned i = 1; i < REQUEST_ADMIN_PER_SECOND_MAX; i++) {
+        EXPECT(&fast, breaking("a"), NOT_FOUND);
+    }
+    EXPECT(&fast, breaking("a"), OVERLOADED);
+    EXPECT(admin, breaking("a"), NOT_FOUND);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(each_quota_holds),
         ACCESS_TEST(invented_sessions_cannot_fill_the_log),
+        ACCESS_TEST(force_releases_do_not_lock_out_others),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -110,6 +110,70 @@ static void a_replaced_password_only_keeps_locks(void **state)
     EXPECT(&web, renewing(0), DENIED);
 }
 
+/* caller W3 */
+static void an_ended_password_cannot_read_the_sessions_of_the_new_one(void **state)
+{
+    struct user *admin = *state;
+    char old[PROTO_PASSWORD_BYTES_MAX + 1];
+    char new[PROTO_PASSWORD_BYTES_MAX + 1];
+    struct proto_request open = opening(TTL_MS);
+    open.body.session_open.owner = proto_text("build 812");
+    apply_rules(admin, RULES);
+    new_password(admin, "web", 0, old);
+    struct user ended = user_with_session(admin->h, "", old);
+    EXPECT(&ended, trying("old"), OK);
+    uint64_t own_request = ended.last.id;
+    new_password(admin, "web", 0, new);
+    struct user web = user_connect(admin->h, "", new);
+    EXPECT(&web, open, OK);
+    EXPECT(&web, trying("a"), OK);
+
+    struct proto_request question = of_kind(PROTO_REQUEST_GET);
+    question.body.request_get = (struct proto_request_get){web.session_id, web.last.id};
+    EXPECT(&ended, question, DENIED);
+    question.body.request_get = (struct proto_request_get){ended.session_id, own_request};
+    EXPECT(&ended, question, OK);
+
+    struct proto_request describe = {.kind = PROTO_SESSION_GET, .body.session_get = {web.session_id}};
+    const struct proto_session_row *row = &admin->h->rows.sessions[0];
+    EXPECT(&ended, describe, OK);
+    assert_true(row->owner.size == 0 && row->grants_count == 0 && row->remaining_ms == 0);
+    EXPECT(&web, describe, OK);
+    assert_true(row->owner.size == 9 && row->grants_count == 1);
+    describe.body.session_get.session_id = ended.session_id;
+    EXPECT(&ended, describe, OK);
+    assert_int_equal(row->grants_count, 1);
+}
+
+/* admission_authorise A7 */
+static void an_outdated_node_answers_only_administrators(void **state)
+{
+    struct user *admin = *state;
+    struct harness *h = admin->h;
+    struct user plain = user_connect(h, NULL, "");
+    struct user web = user_connect(h, "uri:web", "");
+    struct user unknown = user_connect(h, "", "ci.00000001.not-yet-applied-here");
+    struct user *const users[] = {&plain, &web, &unknown};
+    struct proto_request backup = {.kind = PROTO_CLUSTER_BACKUP, .body.cluster_backup = {.index = 1}};
+    harness_follow(h, 2);
+    h->outdated = true;
+    harness_turn(h, 1);
+    for (size_t i = 0; i < sizeof users / sizeof users[0]; i++) {
+        EXPECT(users[i], harness_get(0, "a", true), NOT_LEADER);
+        EXPECT(users[i], backup, OVERLOADED);
+        EXPECT(users[i], of_kind(PROTO_NODE_METRICS), OVERLOADED);
+        EXPECT(users[i], of_kind(PROTO_CLUSTER_STATUS), OVERLOADED);
+        EXPECT_DETAIL(users[i], "has not caught up with a leader");
+        EXPECT(users[i], of_kind(PROTO_PING), OK);
+    }
+    EXPECT(admin, harness_get(0, "a", true), OK);
+    EXPECT(admin, of_kind(PROTO_CLUSTER_STATUS), OK);
+    h->outdated = false;
+    harness_turn(h, 1);
+    EXPECT(&web, harness_get(0, "a", true), OK);
+    EXPECT(&unknown, harness_get(0, "a", true), DENIED);
+}
+
 static void a_late_copy_undoes_no_later_change(void **state)
 {
     struct user *admin = *state;
@@ -187,6 +251,8 @@ int main(void)
         ACCESS_TEST(a_removed_password_keeps_its_locks),
         ACCESS_TEST(an_old_password_ends_in_an_idle_cluster),
         ACCESS_TEST(a_replaced_password_only_keeps_locks),
+        ACCESS_TEST(an_ended_password_cannot_read_the_sessions_of_the_new_one),
+        ACCESS_TEST(an_outdated_node_answers_only_administrators),
         ACCESS_TEST(a_late_copy_undoes_no_later_change),
         ACCESS_TEST(an_acquire_under_way_is_not_denied),
         ACCESS_TEST(observed_rules_only_log),
