@@ -1,5 +1,7 @@
 #!/usr/bin/env python3
-"""Every command, option, exit code and JSON field of the released `lockstep` still works.
+"""Every command, option, exit code and JSON field of the first `lockstep` still works.
+
+outputs.py has what later releases added.
 
 usage: cli.py [PROGRAMS]
 

@@ -3,9 +3,9 @@
 
 usage: daemon.py [PROGRAMS]
 
-The released lockstepd lists its settings and their bounds. PROGRAMS must accept each of them, in a
+Each released lockstepd lists its settings and their bounds. PROGRAMS must accept each of them, in a
 file, in the environment and as a flag, and must show the same value. The default is the build
-directory.
+directory. The options of the other programs are compared here, too.
 """
 
 import os
@@ -26,6 +26,8 @@ EXAMPLES = {
     "data-dir": ("/var/lib/other",), "listen": ("[::1]:7400", "localhost:0"),
     "peer-listen": ("0.0.0.0:7500",),
     "peers": ("1=127.0.0.1:1/127.0.0.1:2,2=[::1]:3/host:4", "1=h:1/h:2, 2=h:3/h:4"),
+    "administrators": ("dns:admin", "uri:spiffe://example.org/a, dns:b dns:c"),
+    "http-listen": ("127.0.0.1:7480", "[::1]:0"), "audit-file": ("/var/log/lockstep/audit.log",),
 }
 
 
@@ -72,6 +74,16 @@ def flags_of(settings):
     return [f"--{name}={value}" for name, value in settings.items()]
 
 
+def compare_tls(compare, released, directory):
+    """These settings need files, and only go together."""
+    with cluster.Cluster(directory) as nodes:
+        nodes.use_tls(programs=released)
+        for mode in "accept", "require":
+            flags = nodes.nodes[0].command(released, tls=mode)[1:]
+            cluster.check(in_effect(released, flags), f"the release rejects {flags}")
+            compare(f"tls = {mode}", flags)
+
+
 def check_settings(released, programs, directory):
     """Whatever the released program accepts is accepted, with the same effect."""
     compared = 0
@@ -106,6 +118,8 @@ def check_settings(released, programs, directory):
     compare("the released sample file", [f"--config={config}"])
     compare("LOCKSTEPD_CONFIG", [], LOCKSTEPD_CONFIG=config)
     compare("--dev", ["--dev"])
+    if "tls" in defaults:
+        compare_tls(compare, released, directory)
     print(f"{compared} values of {len(rows)} settings")
 
 
@@ -117,6 +131,25 @@ def check_prints(released, programs):
     codes = {row[0]: row[1:3] for row in table(programs, "exits")}
     for code, *rest in table(released, "exits"):
         cluster.check(codes.get(code) == rest[:2], f"exit code {code} was {rest[0]}")
+
+
+def check_options(released, programs):
+    """Each program and subcommand still knows the long options that its help listed."""
+    def said(home, *words):
+        return subprocess.run([f"{home}/bin/{words[0]}", *words[1:]], stdout=subprocess.PIPE,
+                              stderr=subprocess.STDOUT, text=True, check=False).stdout
+
+    commands = [[name] for name in os.listdir(f"{released}/bin")]
+    names = re.findall(r"^  ([a-z][a-z-]+)(?: [^ ].*)?$", said(released, "lockstep", "--help"),
+                       re.MULTILINE)
+    cluster.check(len(names) > 10, f"the subcommands are {names}")
+    for command in commands + [["lockstep", name] for name in sorted(set(names))]:
+        listed, now = (set(re.findall(r"^ +(?:-., )?(--[a-z-]+)", said(home, *command, "--help"),
+                                      re.MULTILINE)) for home in (released, programs))
+        cluster.check("--help" in listed, f"{command} lists no options")
+        for option in listed - now:  # it may have become a hidden name of another one
+            cluster.check("unrecognized" not in said(programs, *command, option, "--help"),
+                          f"{' '.join(command)} no longer knows {option}")
 
 
 def check_exit(programs, code, flags, what):
@@ -150,14 +183,16 @@ def check_exits(programs, directory):
         check_exit(programs, 7, flags_of(own), "a directory without its log")
 
 
-def test(directory):
+def test(commit, directory):
     """All of it."""
-    released = release.released()
+    released = release.released(commit)
     programs = sys.argv[1] if len(sys.argv) > 1 else cluster.CURRENT
     check_prints(released, programs)
     check_settings(released, programs, directory)
-    check_exits(programs, directory)
+    check_options(released, programs)
+    if commit == release.ALL[-1]:
+        check_exits(programs, directory)
 
 
 if __name__ == "__main__":
-    sys.exit(cluster.run(test))
+    sys.exit(release.for_each(test))

@@ -54,7 +54,11 @@ static void the_released_bytes_are_written_again(void **state)
         struct fsm_command command;
         proto_buffer_clear(&written);
         assert_true(fsm_entry_open(&reader, entry.data, entry.size, &error));
-        fsm_entry_begin(&writer, &written, reader.time);
+        if (reader.version == 1) {
+            fsm_entry_begin(&writer, &written, reader.time);
+        } else {
+            fsm_entry_begin_2(&writer, &written, reader.time, reader.token_floor);
+        }
         while (fsm_entry_next(&reader, &command, &error)) {
             assert_true(fsm_entry_add(&writer, &command));
         }
@@ -70,10 +74,12 @@ static void the_released_bytes_are_written_again(void **state)
 
 int main(void)
 {
-    static char first[] = "12c9a3f";
+    static char first[] = "12c9a3f", second[] = "3a7d6c9";
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_prestate(a_released_entry_leaves_the_released_state, first),
         cmocka_unit_test_prestate(the_released_bytes_are_written_again, first),
+        cmocka_unit_test_prestate(a_released_entry_leaves_the_released_state, second),
+        cmocka_unit_test_prestate(the_released_bytes_are_written_again, second),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

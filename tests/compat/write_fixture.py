@@ -3,19 +3,21 @@
 
 usage: write_fixture.py COMMIT
 
-Starts one node of the release, which tests/compat/released builds, and runs releases/COMMIT/fill.c
-with it. Writes to releases/COMMIT:
+Starts one node of the release, which tests/compat/released builds, and runs the fill.c of this
+release and of those before it. Writes to releases/COMMIT:
 
   data.tar.gz  the data directory of the node: a snapshot, and log entries after it
   entries      the first log entries, one a line: index, state digest after it (or -), bytes
   state.json   last index, digest, locks and sessions, as the release shows them
+  backup       of three members, before the last entries; from 0.2 on
 """
 
 import json
 import os
+import pathlib
+import shutil
 import signal
 import struct
-import subprocess
 import sys
 import tarfile
 
@@ -27,7 +29,7 @@ RECORD_COMMAND = 1
 
 
 def log_commands(data):
-    """Index and bytes of each command in the log (format 1, node/replica/log_format.c)."""
+    """Index and bytes of each command in the log (format 1, node/storage/log_format.c)."""
     commands = {}
     for name in sorted(os.listdir(f"{data}/log")):
         if not name.endswith(".seg"):
@@ -45,13 +47,39 @@ def log_commands(data):
     return commands
 
 
-def fill(nodes, programs, source):
-    """Run fill.c. Returns the digests that it saw, by index."""
-    program = f"{nodes.directory}/fill"
-    release.compile_client([source], program, programs, programs)
-    said = subprocess.run([program, nodes.endpoints], stdout=subprocess.PIPE, text=True,
-                          check=True).stdout
-    return {int(index): digest for index, digest in map(str.split, said.splitlines())}
+def change_members(nodes, programs, target):
+    """Every kind of change. Node 1 is alone again afterwards, and knows of former members."""
+    def change(*words):
+        nodes.command(programs, "cluster", *words, endpoints=nodes.nodes[0].address)
+
+    for number in 2, 3:
+        node = nodes.add(release.fixture_addresses(number))
+        node.start(programs)
+        change("add", node.member)
+    node.stop()
+    shutil.rmtree(node.data)
+    node.start(programs)
+    change("replace", 3)
+    change("backup", f"{target}/backup")  # a follower takes the snapshot for it
+    node.stop()
+    node.peer_address, node.address = release.fixture_addresses(4)
+    node.start(programs)
+    change("move", node.member)
+    for number in 3, 2:
+        change("remove", number)
+        nodes.stop(number, signal.SIGKILL)
+        nodes.nodes.pop()
+
+
+def record_access(nodes, programs):
+    """What feature level 2 added to a state."""
+    shown = nodes.command(programs, "cluster", "status")
+    files = {"ended": "ended", "old": "old", "newest": "tls/client-ci/password"}
+    return {"formation_id": shown["formation_id"], "feature_level": shown["feature_level"],
+            "rules": nodes.command(programs, "access", "show", "--rules"),
+            "identities": nodes.command(programs, "access", "show")["identities"],
+            "passwords": {name: pathlib.Path(nodes.directory, path).read_text("ascii")
+                          for name, path in files.items()}}
 
 
 def change_restored_state(nodes, programs):
@@ -65,26 +93,30 @@ def change_restored_state(nodes, programs):
 
 
 def write(commit, target, directory):
-    """Fill a node in a temporary directory, and write the three files."""
+    """Fill a node in a temporary directory, and write the files."""
     programs = release.released(commit)
     with release.fixture_node(directory) as nodes:
-        settings = {"digest_every": 1, "snapshot_after": "64KiB", "log_trailing": "0B",
-                    "log_segment": "1MiB"}
-        nodes.start_all(programs, **settings)
-        digests = fill(nodes, programs, f"{release.RELEASES}/{commit}/fill.c")
+        nodes.settings |= {"digest_every": 1, "snapshot_after": "64KiB", "log_trailing": "0B",
+                           "log_segment": "1MiB"}
+        digests = release.fill(nodes, commit)
         cluster.wait_until("a snapshot", lambda: nodes.status(programs)[1]["snapshot_index"] > 0)
         nodes.stop(1, signal.SIGKILL)
-        nodes.start_all(programs, **settings)
+        nodes.start_all(programs)
+        if commit != release.FIRST:
+            change_members(nodes, programs, target)
         handle = change_restored_state(nodes, programs)
         keys = [row["key"] for row in nodes.command(programs, "list")["locks"]]
         state = {"handle": handle,
                  "locks": {key: nodes.command(programs, "status", key) for key in keys},
                  "sessions": nodes.command(programs, "sessions")["sessions"]}
+        if commit != release.FIRST:
+            state |= record_access(nodes, programs)
         node = nodes.status(programs)[1]
         nodes.stop(1, signal.SIGKILL)
         commands = log_commands(nodes.data(1))
-        cluster.check(max(commands) == node["digest_index"],
+        cluster.check(max(commands) <= node["applied_index"] == node["digest_index"],
                       "the node wrote entries after it was asked for its state")
+        cluster.check(node["snapshot_index"] < max(commands), "no entries follow the snapshot")
         state = {"index": node["digest_index"], "digest": node["digest"], **state}
         with open(f"{target}/state.json", "w", encoding="utf-8") as file:
             json.dump(state, file, indent=1)

@@ -143,8 +143,8 @@ class Node:
     def log(self):
         return self.cluster.log_of(self.data.name)
 
-    def start(self, programs=CURRENT, wrapper=(), environment=None, **settings):
-        """Returns before the node takes part. A setting of None leaves its flag out."""
+    def command(self, programs, *words, **settings):
+        """`lockstepd WORDS` with the node's flags. A setting of None leaves its flag out."""
         every = {"node-id": self.number, "cluster": self.cluster.name, "data-dir": self.data,
                  "listen": self.address, "peer-listen": self.peer_address,
                  "peers": ",".join(node.member for node in self.cluster.nodes),
@@ -153,7 +153,11 @@ class Node:
             every[key.replace("_", "-")] = value
         flags = [f"--{key}={value}".replace("{node}", str(self.number))
                  for key, value in every.items() if value is not None]
-        command = [*wrapper, self.cluster.program(programs, "lockstepd"), *flags, *self.settings]
+        return [self.cluster.program(programs, "lockstepd"), *words, *flags, *self.settings]
+
+    def start(self, programs=CURRENT, wrapper=(), environment=None, **settings):
+        """Returns before the node takes part."""
+        command = [*wrapper, *self.command(programs, **settings)]
         self.process = self.cluster.spawn(self.data.name, command, environment)
         self.cluster.processes[self.number] = self.process
 

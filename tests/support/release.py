@@ -1,16 +1,19 @@
 """The releases: their programs, and the node that writes or opens their fixtures."""
 
 import contextlib
+import functools
 import os
 import socket
 import subprocess
 import sys
 
-from cluster import CURRENT, ROOT, SKIPPED, Cluster, check, wait_until
+from cluster import CURRENT, ROOT, SKIPPED, Cluster, Failed, check, print_logs, run, wait_until
 
 HERE = str(ROOT / "tests/compat")
 RELEASES = os.path.join(HERE, "releases")
-FIRST = "12c9a3f"
+ALL = ("12c9a3f", "3a7d6c9")  # versions 0.1 and 0.2
+FIRST = ALL[0]
+QUICK = {"log_segment": "1MiB"}  # a node reserves a whole segment at its start
 # A client asks a node under the address that is in its data. So the fixtures have addresses that no
 # other program uses.
 FIXTURE_HOST = "127.77.1.1"
@@ -30,6 +33,54 @@ def released(commit=FIRST):
     return result.stdout.strip()
 
 
+def for_each(test):
+    """Run test(commit, directory) for each release. Returns the exit code."""
+    code = 0
+    for commit in ALL:
+        print(f"- release {commit}", flush=True)
+        code |= run(functools.partial(test, commit))
+    return code
+
+
+@contextlib.contextmanager
+def logs_on_failure(directory):
+    """For a cluster in a directory below that of the test."""
+    try:
+        yield
+    except Failed:
+        print_logs(directory)
+        raise
+
+
+def wait_for_level(nodes, programs):
+    """A new cluster begins at level 1, and raises it in one of its first entries."""
+    def raised():
+        rows = (nodes.status(programs) or {}).values()
+        return rows and all(row["feature_level"] == row["feature_level_max"] for row in rows)
+    wait_until("the first upgrade", raised)
+
+
+def fill(nodes, commit):
+    """Start the nodes with a release, and run its fill.c and those of the releases before it.
+
+    Returns the digests that they saw, by index.
+    """
+    programs = released(commit)
+    if commit != FIRST:
+        nodes.use_tls("web", programs=programs)
+        nodes.identity("ci", password="")
+    nodes.start_all(programs)
+    if commit != FIRST:
+        wait_for_level(nodes, programs)
+    said = ""
+    for one in reversed(ALL[:ALL.index(commit) + 1]):  # the first one ends with a snapshot
+        program = f"{nodes.directory}/fill-{one}"
+        compile_client([f"{RELEASES}/{one}/fill.c"], program, programs, programs)
+        said += subprocess.check_output([program, nodes.endpoints], text=True,
+                                        cwd=nodes.directory, env=nodes.environment)
+    return {int(index): digest for index, digest in map(str.split, said.splitlines())}
+
+
 def compile_client(sources, program, header, library):
     """Compile a client of liblockstep. Header and library may come from different programs."""
     command = [os.environ.get("CC", "cc"), "-std=c17", "-D_GNU_SOURCE", "-Wall", "-Wextra",
@@ -38,6 +89,11 @@ def compile_client(sources, program, header, library):
     result = subprocess.run(command, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True,
                             check=False)
     check(result.returncode == 0, f"{' '.join(command)}: {result.stdout}")
+
+
+def fixture_addresses(number):
+    port = FIXTURE_PORT + 2 * number
+    return f"{FIXTURE_HOST}:{port - 1}", f"{FIXTURE_HOST}:{port}"
 
 
 @contextlib.contextmanager
@@ -49,8 +105,7 @@ def fixture_node(directory):
             return True
         return False
 
-    addresses = [(f"{FIXTURE_HOST}:{FIXTURE_PORT + 1}", f"{FIXTURE_HOST}:{FIXTURE_PORT + 2}")]
     with socket.socket() as guard:
         wait_until("the end of another test with the same address", bound, 120)
-        with Cluster(directory, name="fixture", addresses=addresses) as nodes:
+        with Cluster(directory, name="fixture", addresses=[fixture_addresses(1)]) as nodes:
             yield nodes
