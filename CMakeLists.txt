@@ -2,7 +2,7 @@
 # is written at the head of deploy/cmake/Lockstep.cmake, what is needed from outside in deploy/cmake/Dependencies.cmake.
 cmake_minimum_required(VERSION 3.25)
 
-project(lockstep VERSION 0.1.0 LANGUAGES C DESCRIPTION "A lock service: fenced locks, leases and queues over Raft")
+project(lockstep VERSION 0.3.0 LANGUAGES C DESCRIPTION "A lock service: fenced locks, leases and queues over Raft")
 
 # In front, because a project that includes this one may have modules of the same names.
 list(PREPEND CMAKE_MODULE_PATH "${CMAKE_CURRENT_SOURCE_DIR}/deploy/cmake")

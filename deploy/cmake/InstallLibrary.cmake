@@ -95,7 +95,8 @@ function(lockstep_install_library header needed_libraries)
 
     configure_package_config_file("${lockstep_template_directory}/lockstep-config.cmake.in"
         "${PROJECT_BINARY_DIR}/lockstep-config.cmake" INSTALL_DESTINATION "${package}" NO_SET_AND_CHECK_MACRO)
-    write_basic_package_version_file("${PROJECT_BINARY_DIR}/lockstep-config-version.cmake" COMPATIBILITY SameMinorVersion)
+    # A program that was written for an earlier version builds with this one.
+    write_basic_package_version_file("${PROJECT_BINARY_DIR}/lockstep-config-version.cmake" COMPATIBILITY SameMajorVersion)
     install(FILES "${PROJECT_BINARY_DIR}/lockstep-config.cmake" "${PROJECT_BINARY_DIR}/lockstep-config-version.cmake"
         DESTINATION "${package}")
 

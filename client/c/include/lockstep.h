@@ -114,7 +114,7 @@ LOCKSTEP_EXPORT enum lockstep_outcome lockstep_outcome(int result);
  */
 LOCKSTEP_EXPORT const char *lockstep_error_message(void);
 
-/** "0.1.0": the version of the library that is running, which can differ from that of this header. Static memory. */
+/** "0.3.0": the version of the library that is running, which can differ from that of this header. Static memory. */
 LOCKSTEP_EXPORT const char *lockstep_version(void);
 
 /* ==== limits ==== */
