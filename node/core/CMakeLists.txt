@@ -12,11 +12,14 @@ lockstep_library(lockstep_core
         counting.c
         dispatch.c
         formation.c
+        formation_entry.c
         greeting.c
+        intake.c
         pairing.c
         proposer.c
         replies.c
         request.c
+        request_end.c
         admission/admission.c
         admission/admission_access.c
         admission/admission_authenticate.c
@@ -37,6 +40,7 @@ lockstep_library(lockstep_core
         relay/relay.c
         relay/relay_follower.c
         relay/relay_leader.c
+        relay/relay_link.c
         relay/relay_message.c
     PUBLIC_LINK lockstep_access lockstep_base lockstep_metrics lockstep_protocol lockstep_fsm
     PRIVATE_LINK PkgConfig::crypto

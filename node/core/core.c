@@ -80,7 +80,10 @@ void core_free(struct core *core)
     if (core == NULL) {
         return;
     }
-    core_connections_done(core); /* requests on their way are orphans now: their answers reach nobody */
+    while (core->connections.first != NULL) {
+        core_connection_closed(core, core->connections.first->id);
+    }
+    core_connections_done(&core->connections); /* requests on their way are orphans now: their answers reach nobody */
     proposer_abandon(core);
     reads_abandon(core);
     forget_list(core, &core->reads.now);
@@ -98,18 +101,6 @@ void core_free(struct core *core)
     proto_buffer_done(&core->frame);
     proto_buffer_done(&core->counting.text);
     free(core);
-}
-
-void core_see_time(struct core *core, struct local_time now)
-{
-    if (!core->time_known) {
-        core->time_known = true;
-        core->started = now;
-        core->now = now;
-    }
-    if (now.ms > core->now.ms) {
-        core->now = now;
-    }
 }
 
 /* ---- leadership ---- */
@@ -314,7 +305,7 @@ void core_turn(struct core *core, struct local_time now)
     core_connections_expire(core);
     core_connections_resume(core);
     relay_run(core);
-    scheduler_run(core);
+    admission_turn(core);
     reads_run(core, core->now);   /* before proposing: the proof's messages go ahead of the entries' */
     propose_all(core, core->now); /* after all that was received is queued (C4) */
     leave_run(core, core->now);   /* last: the replica takes no entries once it hands over */

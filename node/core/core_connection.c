@@ -5,7 +5,6 @@
 #include <stdio.h>
 
 #include "common/assert.h"
-#include "node/core/admission/admission.h"
 #include "node/core/core_state.h"
 
 void core_connections_init(struct core_connections *connections, uint64_t seed)
@@ -18,12 +17,9 @@ void core_connections_init(struct core_connections *connections, uint64_t seed)
     core_table_init(&connections->routes, seed);
 }
 
-void core_connections_done(struct core *core)
+void core_connections_done(struct core_connections *connections)
 {
-    struct core_connections *connections = &core->connections;
-    while (connections->first != NULL) {
-        core_connection_closed(core, connections->first->id);
-    }
+    LOCKSTEP_ASSERT(connections->first == NULL);
     core_table_done(&connections->table);
     core_table_done(&connections->routes);
     fsm_pool_done(&connections->pool);
@@ -147,20 +143,6 @@ bool core_connection_is_newer(const struct core_connection *connection, const st
     return same_client ? connection->number > other->number : connection->arrival > other->arrival;
 }
 
-static void forget_requests(struct core *core, struct core_connection *connection)
-{
-    scheduler_close(core, &connection->backlog);
-    while (connection->requests_first != NULL) {
-        struct request *request = connection->requests_first;
-        if (request->state == REQUEST_WAITING) {
-            dispatch_forget_wait(core, request);
-        } else {
-            request_orphan(core, request);
-        }
-    }
-    LOCKSTEP_ASSERT(connection->requests_count == 0);
-}
-
 static void route_drop(struct core *core, struct session_route *route)
 {
     if (route->previous == NULL) {
@@ -175,15 +157,11 @@ static void route_drop(struct core *core, struct session_route *route)
     fsm_pool_give(&core->connections.routes_pool, route);
 }
 
-void core_connection_closed(struct core *core, uint64_t id)
+void core_connection_free(struct core *core, struct core_connection *connection)
 {
-    struct core_connection *connection = core_connection_find(core, id);
-    if (connection == NULL) {
-        return;
-    }
-    forget_requests(core, connection);
+    LOCKSTEP_ASSERT(connection->requests_count == 0);
     if (connection->backs_up) {
-        core->replica.backup_end(core->replica.ctx, id);
+        core->replica.backup_end(core->replica.ctx, connection->id);
     }
     while (connection->routes != NULL) {
         route_drop(core, connection->routes);
@@ -196,7 +174,6 @@ void core_connection_closed(struct core *core, uint64_t id)
     stop_awaiting(core, connection);
     unlink_all(&core->connections, connection);
     core_table_remove(&core->connections.table, &connection->node);
-    caller_done(&connection->caller);
     fsm_pool_give(&core->connections.pool, connection);
 }
 
@@ -271,73 +248,7 @@ void core_connections_resume(struct core *core)
     }
 }
 
-/* ---- frames ---- */
-
-static bool is_too_large(struct core *core, const struct core_connection *connection, struct proto_bytes body)
-{
-    if (body.size <= PROTO_REQUEST_BODY_BYTES_MAX) {
-        return false;
-    }
-    struct proto_request request;
-    struct proto_error error;
-    (void)proto_decode_request(body, connection->version, &request, &error); /* the kind is set in any case */
-    return request.kind != PROTO_ACCESS_APPLY || body.size > core_request_bytes_max(core, connection->id);
-}
-
-bool core_receive(struct core *core, struct local_time now, uint64_t id, struct proto_bytes body)
-{
-    core_see_time(core, now);
-    struct core_connection *connection = core_connection_find(core, id);
-    return connection == NULL || core_connection_receive(core, connection, body);
-}
-
-bool core_connection_receive(struct core *core, struct core_connection *connection, struct proto_bytes body)
-{
-    if (connection->dead) {
-        return true; /* its last frames, read before the shell closed it */
-    }
-    if (connection->paused_until_ms != 0) {
-        return false;
-    }
-    if (!connection->greeted) {
-        greeting_receive(core, connection, body);
-        return true;
-    }
-    if (is_too_large(core, connection, body)) {
-        admission_refuse_frame(core, connection, body, PROTO_STATUS_MALFORMED,
-                               "the request is larger than 8192 bytes");
-        core_connection_end(core, connection, "request too large");
-        return true;
-    }
-    if (connection->spare && !admission_spare(core, connection, body)) {
-        return true;
-    }
-    enum relay_verdict verdict =
-        connection->channel.end == RELAY_LEADER_END ? RELAY_LOCAL : relay_follower_take(core, connection, body);
-    if (verdict != RELAY_LOCAL) {
-        return verdict == RELAY_PASSED;
-    }
-    admission_run(core, request_create(core, connection, body));
-    return !connection->held;
-}
-
-void core_bad_frame(struct core *core, struct local_time now, uint64_t id, const char *what)
-{
-    core_see_time(core, now);
-    struct core_connection *connection = core_connection_find(core, id);
-    if (connection == NULL || connection->dead) {
-        return;
-    }
-    core_complain(core, CORE_BAD_FRAME,
-                  LOGGER_FIELDS(LOGGER_NUMBER("connection", id), LOGGER_TEXT("peer", connection->name),
-                                LOGGER_TEXT("what", what)));
-    if (connection->greeted) {
-        admission_refuse_frame(core, connection, (struct proto_bytes){0}, PROTO_STATUS_MALFORMED, what);
-    } else {
-        greeting_answer(core, connection, 0, PROTO_STATUS_MALFORMED, what);
-    }
-    core_connection_end(core, connection, "bad frame");
-}
+/* ---- late hellos ---- */
 
 void core_connections_expire(struct core *core)
 {

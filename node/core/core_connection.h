@@ -88,8 +88,9 @@ struct core_connections {
 };
 
 void core_connections_init(struct core_connections *connections, uint64_t seed);
-/* Forgets every connection first. */
-void core_connections_done(struct core *core);
+void core_connections_done(struct core_connections *connections);
+/* It is closed, and has no requests and no caller any more. */
+void core_connection_free(struct core *core, struct core_connection *connection);
 /* The connection that the shell calls `id`, or NULL. */
 struct core_connection *core_connection_find(struct core *core, uint64_t id);
 /* Send nothing more and have the shell close it. */
@@ -98,8 +99,7 @@ void core_connection_end(struct core *core, struct core_connection *connection, 
 void core_connection_welcome(struct core *core, struct core_connection *connection, uint64_t version, uint64_t number);
 /* A spare connection may stay. */
 void core_connection_place(struct core *core, struct core_connection *connection);
-/* These three work for direct and relayed connections, like core_receive() and struct core_output. */
-bool core_connection_receive(struct core *core, struct core_connection *connection, struct proto_bytes body);
+/* These two work for direct and relayed connections, like struct core_output. */
 void core_connection_send(struct core *core, struct core_connection *connection, struct proto_bytes frame);
 bool core_connection_is_slow(const struct core *core, const struct core_connection *connection);
 /* Whether its client made it after `other`. Through a relay, an earlier connection may arrive later. */

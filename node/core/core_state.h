@@ -1,6 +1,9 @@
-/* The core's structure, shared by its files; private to them. How to find the way: core_connection.c and greeting.c are
- * the front; request.c is one request's life; admission*.c decide on it; proposer.c with clock.c, and reads.c, send it on;
- * core_machine.c applies entries; dispatch.c and replies.c bring the answers out; core.c turns the crank. */
+/* The core's structure, shared by its files; private to them. How to find the way: intake.c and greeting.c are the front;
+ * request.c is one request's life; admission*.c decide on it; proposer.c with clock.c, and reads.c, send it on;
+ * core_machine.c applies entries; dispatch.c, request_end.c and replies.c bring the answers out; core.c turns the crank.
+ *
+ * No files call each other in a circle; tests/tidy checks that. A lower part, such as the scheduler or a connection, returns
+ * its result or keeps a list that core_turn() drains. */
 #ifndef LOCKSTEP_NODE_CORE_CORE_STATE_H
 #define LOCKSTEP_NODE_CORE_CORE_STATE_H
 
@@ -83,12 +86,25 @@ struct core {
     struct proto_rows rows;    /* of the query that is being answered */
 };
 
-/* core.c: the latest local time that was told; it never goes back. */
-void core_see_time(struct core *core, struct local_time now);
+/* The latest local time that was told; it never goes back. */
+static inline void core_see_time(struct core *core, struct local_time now)
+{
+    if (!core->time_known) {
+        core->time_known = true;
+        core->started = now;
+        core->now = now;
+    }
+    if (now.ms > core->now.ms) {
+        core->now = now;
+    }
+}
 
 /* core_check.c: the entry at `index` was applied; whether the state that it left is sound, or was not
  * looked at. The process ends if it is not. */
 bool core_check(struct core *core, uint64_t index);
+
+/* intake.c: like core_receive(), for direct and relayed connections. */
+bool intake_receive(struct core *core, struct core_connection *connection, struct proto_bytes body);
 
 /* greeting.c: the first frame of a connection. */
 void greeting_receive(struct core *core, struct core_connection *connection, struct proto_bytes body);

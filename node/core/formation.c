@@ -6,9 +6,7 @@
 #include <stdio.h>
 
 #include "common/assert.h"
-#include "node/base/random_id.h"
 #include "node/core/core_state.h"
-#include "node/core/token_floor.h"
 #include "raft_fsm/rules/succession.h"
 
 enum {
@@ -48,26 +46,7 @@ uint64_t formation_member_level_max(const struct core *core, unsigned member)
     return core->status.members[member].feature_level_max;
 }
 
-/* ---- fences ---- */
-
-static uint64_t token_floor(const struct core *core)
-{
-    uint64_t unix_ms = 0;
-    bool known = core->replica.unix_ms(core->replica.ctx, &unix_ms);
-    return token_floor_of(known ? unix_ms : 0, core->options.fence_above);
-}
-
-uint64_t formation_token_floor(const struct core *core)
-{
-    return core->formation.floor_term == core->term ? 0 : token_floor(core);
-}
-
 /* ---- a new cluster ---- */
-
-static uint64_t new_formation_id(const struct core *core)
-{
-    return core->options.formation_id != 0 ? core->options.formation_id : random_id();
-}
 
 /* The highest level that all members support. @return false if one of them has not said yet. */
 static bool common_level(struct core *core, uint64_t *ret_level)
@@ -122,7 +101,7 @@ bool formation_run(struct core *core, struct local_time now)
             return false;
         }
         struct fsm_upgrade upgrade = {
-            .level = level, .formation_id = new_formation_id(core), .token_floor = token_floor(core)};
+            .level = level, .formation_id = formation_new_id(core), .token_floor = formation_floor_now(core)};
         if (!proposer_form(core, now, &upgrade)) {
             return false;
         }
@@ -190,17 +169,9 @@ bool formation_admit_upgrade(struct core *core, struct request *request)
                           id, supported, level);
         }
     }
-    if (upgrade->raise_fences && token_floor(core) == 0) {
+    if (upgrade->raise_fences && formation_floor_now(core) == 0) {
         return refuse(core, request, "no wall clock of this cluster is usable: set one, or set fence-above");
     }
     upgrade->level = level;
     return true;
-}
-
-struct fsm_upgrade formation_upgrade_of(const struct core *core, const struct request *request)
-{
-    const struct proto_cluster_upgrade *upgrade = &request->message.body.cluster_upgrade;
-    return (struct fsm_upgrade){.level = upgrade->level,
-                                .formation_id = new_formation_id(core),
-                                .token_floor = upgrade->raise_fences ? token_floor(core) : 0};
 }

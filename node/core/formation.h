@@ -42,10 +42,16 @@ uint64_t formation_member_level_max(const struct core *core, unsigned member);
 bool formation_run(struct core *core, struct local_time now);
 /* When formation_run() wants another turn. */
 struct local_time formation_deadline(const struct core *core);
-/* For the next entry: 0 if this leader has raised the token already. */
-uint64_t formation_token_floor(const struct core *core);
 /* A stage of admission: whether cluster.upgrade may go on. Fills in the level that it asks for. */
 bool formation_admit_upgrade(struct core *core, struct request *request);
+
+/* ---- formation_entry.c ---- */
+
+/* The floor of tokens by the members' clocks and `fence-above`; 0: there is none. */
+uint64_t formation_floor_now(const struct core *core);
+/* For the next entry: 0 if this leader has raised the token already. */
+uint64_t formation_token_floor(const struct core *core);
+uint64_t formation_new_id(const struct core *core);
 /* cluster.upgrade as a command of the log. */
 struct fsm_upgrade formation_upgrade_of(const struct core *core, const struct request *request);
 

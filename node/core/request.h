@@ -105,7 +105,8 @@ void request_drop_body(struct core *core, struct request *request);
 /* It is answered, or begins to wait for a lock: it gives back what it needed on its way. */
 void request_decided(struct core *core, struct request *request);
 
-/* Ends. The caller has taken the request out of the list of its state. Kind and id of the reply are filled in here. */
+/* Ends (request_end.c). The caller has taken the request out of the list of its state.
+ * Kind and id of the reply are filled in here. */
 void request_answer(struct core *core, struct request *request, const struct proto_reply *reply);
 /* Any status but OK. NOT_LEADER and UNAVAILABLE get the hint where to go. @param detail a sentence, may be "". */
 void request_refuse(struct core *core, struct request *request, enum proto_status status, const char *detail,

@@ -2,6 +2,8 @@
  * Never executes anything, and never lets an operation of the node itself in from outside. */
 #include "node/core/admission/admission.h"
 
+#include <stdio.h>
+
 #include "node/core/replies.h"
 #include "node/core/core_state.h"
 #include "protocol/decode.h"
@@ -53,6 +55,33 @@ static bool admission_validate(struct core *core, struct request *request)
     return wrong == NULL;
 }
 
+static void resume(struct core *core, struct request *request);
+
+/* scheduler S4 */
+static void refuse_full(struct core *core, struct request *request)
+{
+    enum { RETRY_MS = 100 };
+    char why[PROTO_DETAIL_BYTES_MAX];
+    (void)snprintf(why, sizeof why,
+                   "%.100s has filled half of the node's room for requests (requests-max is %u): send fewer at a time",
+                   request->connection->backlog.tenant->name, core->options.requests_max);
+    audit_complain(core, CORE_OVERLOADED, request, why);
+    request_refuse(core, request, PROTO_STATUS_OVERLOADED, why, RETRY_MS);
+}
+
+static bool admission_schedule(struct core *core, struct request *request)
+{
+    struct request_list along = {0};
+    enum scheduler_verdict verdict = scheduler_admit(core, request, &along);
+    while (along.count > 0) {
+        resume(core, request_list_take(&along));
+    }
+    if (verdict == SCHEDULER_FULL) {
+        refuse_full(core, request);
+    }
+    return verdict == SCHEDULER_PASSES;
+}
+
 struct stage {
     const char *name;
     admission_stage run;
@@ -65,7 +94,7 @@ static const struct stage on_arrival[] = {
     {"validate", admission_validate},
     {"limit", admission_limit},
     {"rate", admission_rate},
-    {"schedule", scheduler_admit},
+    {"schedule", admission_schedule},
     {NULL, NULL},
 };
 static const struct stage in_its_turn[] = {
@@ -107,15 +136,24 @@ static void hand_over(struct core *core, struct request *request)
 void admission_run(struct core *core, struct request *request)
 {
     if (passes(core, request, on_arrival)) {
-        admission_resume(core, request);
+        resume(core, request);
     }
 }
 
-void admission_resume(struct core *core, struct request *request)
+/* The stages after the scheduler. */
+static void resume(struct core *core, struct request *request)
 {
     if (passes(core, request, in_its_turn)) {
         request->stage = "apply";
         hand_over(core, request);
+    }
+}
+
+void admission_turn(struct core *core)
+{
+    struct request *request = NULL;
+    for (unsigned i = 0; i < SCHEDULER_WINDOW_ALONE && (request = scheduler_next(core)) != NULL; i++) {
+        resume(core, request);
     }
 }
 

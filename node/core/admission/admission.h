@@ -19,13 +19,13 @@ struct admission_state_max {
     struct local_time warned; /* not again before */
 };
 
-/* True: pass it on. False: the stage has answered it, or keeps it for admission_resume(). */
+/* True: pass it on. False: the stage has answered it, or keeps it for admission_turn(). */
 typedef bool (*admission_stage)(struct core *core, struct request *request);
 
 /* Takes one request through the stages and hands it to the proposer or to the reads. */
 void admission_run(struct core *core, struct request *request);
-/* The stages behind the scheduler. */
-void admission_resume(struct core *core, struct request *request);
+/* Once per turn: goes on with the requests that have waited in the scheduler. */
+void admission_turn(struct core *core);
 
 /* The stages with files of their own. */
 bool admission_authenticate(struct core *core, struct request *request);

@@ -1,14 +1,13 @@
 /* Owns the requests that wait for their identity's turn (scheduler.h). */
 #include "node/core/admission/scheduler.h"
 
-#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "common/assert.h"
 #include "node/core/core_state.h"
 
-enum { COST_BYTES = 256, COST_ROWS = 4, FULL_RETRY_MS = 100 };
+enum { COST_BYTES = 256, COST_ROWS = 4 };
 
 /* ---- tenants ---- */
 
@@ -175,7 +174,7 @@ static bool must_follow(const struct request *request, const struct request *ear
             memcmp(key.data, earlier_key.data, key.size) == 0);
 }
 
-static void take_along(struct core *core, struct backlog *backlog, const struct request *request)
+static void take_along(struct backlog *backlog, const struct request *request, struct request_list *along)
 {
     const struct proto_operation *operation = proto_operation_find(request->message.kind);
     bool names_grant = operation->key != PROTO_KEY_NONE;
@@ -187,7 +186,7 @@ static void take_along(struct core *core, struct backlog *backlog, const struct 
         struct request *earlier = backlog_take(backlog);
         if (must_follow(request, earlier)) {
             charge(backlog->tenant, earlier);
-            admission_resume(core, earlier);
+            request_list_append(along, earlier);
         } else {
             backlog_append(backlog, earlier);
         }
@@ -195,30 +194,20 @@ static void take_along(struct core *core, struct backlog *backlog, const struct 
 }
 
 /* S4 */
-static void wait_for_turn(struct core *core, struct backlog *backlog, struct request *request)
+static bool may_wait(const struct core *core, const struct tenant *tenant, const struct request *request)
 {
-    const struct tenant *tenant = backlog->tenant;
     bool large = request->body_bytes > REQUEST_INLINE_BYTES;
-    if (tenant->waiting_count < core->options.requests_max / 2 &&
-        (!large || tenant->waiting_large_count < REQUEST_LARGE_BODIES_MAX / 2)) {
-        backlog_append(backlog, request);
-        return;
-    }
-    char why[PROTO_DETAIL_BYTES_MAX];
-    (void)snprintf(why, sizeof why,
-                   "%.100s has filled half of the node's room for requests (requests-max is %u): send fewer at a time",
-                   tenant->name, core->options.requests_max);
-    audit_complain(core, CORE_OVERLOADED, request, why);
-    request_refuse(core, request, PROTO_STATUS_OVERLOADED, why, FULL_RETRY_MS);
+    return tenant->waiting_count < core->options.requests_max / 2 &&
+           (!large || tenant->waiting_large_count < REQUEST_LARGE_BODIES_MAX / 2);
 }
 
-bool scheduler_admit(struct core *core, struct request *request)
+enum scheduler_verdict scheduler_admit(struct core *core, struct request *request, struct request_list *along)
 {
     struct scheduler *scheduler = &core->scheduler;
     struct backlog *backlog = &request->connection->backlog;
     const char *identity = request->connection->caller.identity;
     if (identity == NULL || request->message.kind == PROTO_PING) {
-        return true;
+        return SCHEDULER_PASSES;
     }
     /* New rules can choose another name of a certificate. */
     if (backlog->tenant == NULL || (backlog->requests.count == 0 && strcmp(backlog->tenant->name, identity) != 0)) {
@@ -227,9 +216,9 @@ bool scheduler_admit(struct core *core, struct request *request)
     }
     struct tenant *tenant = backlog->tenant;
     if (request->keeps) {
-        take_along(core, backlog, request);
+        take_along(backlog, request, along);
         charge(tenant, request);
-        return true;
+        return SCHEDULER_PASSES;
     }
     if (scheduler->last != tenant && scheduler->last != NULL) {
         scheduler->shared_until_ms = core->now.ms + SCHEDULER_ACTIVE_MS;
@@ -242,12 +231,15 @@ bool scheduler_admit(struct core *core, struct request *request)
         scheduler->protects_until_ms = core->now.ms + SCHEDULER_ACTIVE_MS;
     }
     if (tenant->waiting_count > 0 || !has_room(core, tenant) || must_rest(core, tenant)) {
-        wait_for_turn(core, backlog, request);
+        bool waits = may_wait(core, tenant, request);
+        if (waits) {
+            backlog_append(backlog, request);
+        }
         wake(core, tenant);
-        return false;
+        return waits ? SCHEDULER_WAITS : SCHEDULER_FULL;
     }
     charge(tenant, request);
-    return true;
+    return SCHEDULER_PASSES;
 }
 
 /* S5 */
@@ -283,13 +275,13 @@ static void end_rest(struct core *core)
     }
 }
 
-void scheduler_run(struct core *core)
+struct request *scheduler_next(struct core *core)
 {
     struct scheduler *scheduler = &core->scheduler;
     if (core->now.ms >= scheduler_deadline(core).ms) {
         end_rest(core);
     }
-    for (unsigned i = 0; i < SCHEDULER_WINDOW_ALONE && !TAILQ_EMPTY(&scheduler->ready); i++) {
+    while (!TAILQ_EMPTY(&scheduler->ready)) {
         struct tenant *tenant = TAILQ_FIRST(&scheduler->ready);
         tenant_move(tenant, NULL);
         if (tenant->waiting_count > 0 && has_room(core, tenant)) {
@@ -297,15 +289,18 @@ void scheduler_run(struct core *core)
             charge(tenant, request);
             meter(core, tenant, request->cost);
             wake(core, tenant);
-            admission_resume(core, request);
+            return request;
         }
     }
+    return NULL;
 }
 
-void scheduler_close(struct core *core, struct backlog *backlog)
+struct request_list scheduler_close(struct core *core, struct backlog *backlog)
 {
+    struct request_list dropped = {0};
     while (backlog->requests.count > 0) {
-        request_forget(core, backlog_take(backlog)); /* as if it had not been read */
+        request_list_append(&dropped, backlog_take(backlog));
     }
     tenant_put(&core->scheduler, backlog->tenant);
+    return dropped;
 }

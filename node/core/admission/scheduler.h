@@ -52,16 +52,20 @@ struct scheduler {
     uint64_t shared_until_ms;
 };
 
+enum scheduler_verdict { SCHEDULER_PASSES, SCHEDULER_WAITS, SCHEDULER_FULL /* S4 */ };
+
+/* The scheduler only orders requests. Its callers pass them on or end them. */
 void scheduler_init(struct scheduler *scheduler);
-/* The stage. A request that waits goes on with admission_resume(). */
-bool scheduler_admit(struct core *core, struct request *request);
-/* Once per turn. */
-void scheduler_run(struct core *core);
+/* `along` gets the earlier requests that must go on before it (S2). */
+enum scheduler_verdict scheduler_admit(struct core *core, struct request *request, struct request_list *along);
+/* The next request that has waited and whose turn has come, or NULL. */
+struct request *scheduler_next(struct core *core);
 struct local_time scheduler_deadline(const struct core *core);
 /* S5. `tenant` may be NULL. */
 bool scheduler_slows(const struct core *core, const struct tenant *tenant);
 /* The request is answered, or waits for somebody else. May be repeated. */
 void scheduler_release(struct core *core, struct request *request);
-void scheduler_close(struct core *core, struct backlog *backlog);
+/* @return the requests that still waited. */
+struct request_list scheduler_close(struct core *core, struct backlog *backlog);
 
 #endif

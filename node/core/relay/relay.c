@@ -1,4 +1,4 @@
-/* What both ends of a relay share (relay.h): the link's events, credit, and stalled connections. */
+/* What both ends of a relay share (relay.h): sending, credit, and stalled connections. */
 #include "node/core/relay/relay.h"
 
 #include "common/assert.h"
@@ -19,32 +19,6 @@ void relay_done(struct relay *relay)
 }
 
 /* ---- the link ---- */
-
-void core_relay_attach(struct core *core, const struct core_relay_link *link)
-{
-    core->relay.link = link != NULL ? *link : (struct core_relay_link){0};
-}
-
-bool core_relay_receive(struct core *core, struct local_time now, uint64_t stream, bool secured,
-                        struct proto_bytes bytes)
-{
-    struct relay_message message;
-    core_see_time(core, now);
-    if (!relay_message_decode(bytes, &message)) {
-        return false;
-    }
-    return stream == core->relay.stream ? relay_follower_receive(core, &message)
-                                        : relay_leader_receive(core, stream, secured, &message);
-}
-
-void core_relay_closed(struct core *core, uint64_t stream)
-{
-    if (stream == core->relay.stream) {
-        relay_follower_closed(core);
-    } else {
-        relay_leader_closed(core, stream);
-    }
-}
 
 void relay_send(struct core *core, struct relay_channel *channel, enum relay_kind kind, struct proto_bytes payload)
 {
@@ -100,7 +74,7 @@ void relay_stall(struct core *core, struct core_connection *connection, uint64_t
     relay->stalled_due = local_time_earlier(relay->stalled_due, (struct local_time){core->now.ms + ms});
 }
 
-static void unstall(struct relay *relay, struct core_connection *connection)
+void relay_unstall(struct relay *relay, struct core_connection *connection)
 {
     if (connection->channel.stalled) {
         connection->channel.stalled = false;
@@ -112,7 +86,7 @@ static void unstall(struct relay *relay, struct core_connection *connection)
 void relay_forget(struct core *core, struct core_connection *connection)
 {
     struct relay_channel *channel = &connection->channel;
-    unstall(&core->relay, connection);
+    relay_unstall(&core->relay, connection);
     if (channel->end == RELAY_LEADER_END) {
         core_table_remove(&core->relay.channels, &channel->node);
         proto_buffer_done(&channel->inbox);
@@ -120,32 +94,4 @@ void relay_forget(struct core *core, struct core_connection *connection)
         core->relay.clients_count--;
         relay_send(core, channel, RELAY_CLOSE, proto_text(""));
     }
-}
-
-/* ---- the turn ---- */
-
-void relay_run(struct core *core)
-{
-    struct relay *relay = &core->relay;
-    relay_follower_run(core);
-    if (core->now.ms < relay->stalled_due.ms) {
-        return;
-    }
-    relay->stalled_due = LOCAL_TIME_NEVER;
-    for (uint64_t left = relay->stalled_count; left > 0; left--) {
-        struct core_connection *connection = TAILQ_FIRST(&relay->stalled);
-        unstall(relay, connection);
-        if (connection->channel.end == RELAY_LEADER_END) {
-            relay_leader_resume(core, connection);
-        } else {
-            relay_follower_resume(core, connection);
-        }
-    }
-}
-
-struct local_time relay_deadline(const struct core *core)
-{
-    const struct relay *relay = &core->relay;
-    bool retries = relay->leader_id != 0 && relay->stream == 0;
-    return local_time_earlier(relay->stalled_due, retries ? relay->retry : LOCAL_TIME_NEVER);
 }

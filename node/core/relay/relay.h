@@ -65,8 +65,6 @@ struct relay {
 /* ---- relay.c ---- */
 void relay_init(struct relay *relay, uint64_t seed);
 void relay_done(struct relay *relay);
-void relay_run(struct core *core);
-struct local_time relay_deadline(const struct core *core);
 /* The connection is about to be freed. */
 void relay_forget(struct core *core, struct core_connection *connection);
 void relay_send(struct core *core, struct relay_channel *channel, enum relay_kind kind, struct proto_bytes payload);
@@ -77,6 +75,11 @@ void relay_give_credit(struct core *core, struct relay_channel *channel);
 bool relay_take_credit(struct core *core, struct relay_channel *channel, struct proto_bytes payload);
 /* Look at the connection again within `ms`. */
 void relay_stall(struct core *core, struct core_connection *connection, uint64_t ms);
+void relay_unstall(struct relay *relay, struct core_connection *connection);
+
+/* ---- relay_link.c ---- */
+void relay_run(struct core *core);
+struct local_time relay_deadline(const struct core *core);
 
 /* ---- relay_follower.c ---- */
 enum relay_verdict { RELAY_LOCAL, RELAY_PASSED, RELAY_LATER };

@@ -79,7 +79,7 @@ static bool hand_over(struct core *core, struct core_connection *connection, str
     /* Followers learn of a new leader before it serves. */
     bool starts = core->role == REPLICA_LEADER && !core->serving && !core->leaving;
     if (starts || connection->held || relay_is_full(core, &connection->channel) ||
-        !core_connection_receive(core, connection, body)) {
+        !intake_receive(core, connection, body)) {
         relay_stall(core, connection, RELAY_POLL_MS);
         return false;
     }
