@@ -17,6 +17,7 @@ import os
 import re
 import sys
 
+from circles import find_circle
 from citations import Rules, unknown_citations
 from source import c_functions, read_sources
 
@@ -244,6 +245,19 @@ def impure_state_machine(source):
     pattern = r"^\s*(?:static|_Thread_local|extern)\s+(?!const\b|inline\b|_Noreturn\b)(?!.*\bconst\s+\w+\s*\[)[^()]*(?:;|=.*)$"
     for number, match in matches(source, source.code, pattern):
         yield Violation(number, "pure", "the state machine keeps no global state; make it const or part of struct fsm")
+
+
+@tree_rule
+def call_circle(sources):
+    """The files of node/core/ do not call each other in a circle."""
+    core = {source.path: source for source in sources
+            if source.path.startswith("node/core/") and source.path.endswith(".c")}
+    steps = find_circle(core.values())
+    if steps:
+        calls = ", ".join(f"{os.path.basename(path)} uses {name}()" for path, _, name in steps)
+        path, line, _ = steps[0]
+        advice = "return a result instead, or split a file"
+        yield core[path], Violation(line, "circle", f"{calls}; {advice}")
 
 
 # ---- nothing of one machine ----

@@ -42,6 +42,8 @@ static int apply_one(struct fsm *fsm)
     return fsm->time(steps) + raft_fsm_limit(limits);
 }
 """,
+    "node/core/b.c": "/* B. */\nvoid b_run(void)\n{\n    c_run();\n}\n",
+    "node/core/queries/c.c": "/* C. */\nvoid c_run(struct b_run *b)\n{\n    a_run(b->b_run);\n}\n",
     "node/replica/replica.c": "/* The replica. */\n#include \"node/base/local_time.h\"\n#include <raft.h>\n",
     "client/c/core/client_core.c": "/* The client. */\n#include <lockstep.h>\n#include \"client/c/core/client_core.h\"\n",
     "docs/protocol.md": "# Protocol (`frame F1`)\n\nThe C1 of U1. Connect to tcp://127.0.0.1:7000 or https://node1.example.com/.\n",
@@ -109,6 +111,10 @@ PLANTED = {
             ("gateway/shared/a.c", '"gateway/http/routes.h"'),
             ("tests/a.c", '"../node/node.h"'),
         ]
+    ],
+    "call_circle": [
+        ("node/core/a.c", "/* A. */\nvoid a_run(void)\n{\n    b_run();\n}\n"),
+        ("node/core/a.c", "/* A. */\nstage all[] = {c_run};\n\nvoid a_run(void)\n{\n}\n"),
     ],
     "impure_state_machine": [
         ("raft_fsm/a.c", f"/* A. */\n{line}\n") for line in [
