@@ -18,8 +18,8 @@ lockstep_fuzzer(restore SOURCES restore.c LINK lockstep_fsm lockstep_protocol Pk
     CORPUS corpus/restore)
 lockstep_fuzzer(relayed SOURCES relayed.c LINK relay_fixture CORPUS corpus/relayed)
 lockstep_fuzzer(wire SOURCES wire.c LINK lockstep_replica lockstep_protocol PkgConfig::raft CORPUS corpus/wire)
-lockstep_fuzzer(storage SOURCES storage.c ../unit/replica/fake_disk.c ../unit/replica/fake_disk_files.c
-    LINK lockstep_storage lockstep_protocol lockstep_test_tools PkgConfig::xxhash CORPUS corpus/storage)
+lockstep_fuzzer(storage SOURCES storage.c
+    LINK lockstep_test_disk lockstep_protocol PkgConfig::xxhash CORPUS corpus/storage)
 
 # All of them, for a build of nothing else.
 add_custom_target(fuzz_targets DEPENDS fuzz_certificate

@@ -20,7 +20,7 @@
 #include "node/storage/metadata.h"
 #include "node/storage/snapshots_internal.h"
 #include "tests/fuzz/input.h"
-#include "tests/unit/replica/fake_disk.h"
+#include "tests/support/simulated_disk.h"
 
 enum {
     APPENDS_MAX = 24,
@@ -34,7 +34,7 @@ enum {
 
 struct world {
     struct input input;
-    struct fake_disk *fake;
+    struct simulated_disk *fake;
     struct log *log;
     struct log_options options;
     uint64_t durable; /* as the log said */
@@ -72,7 +72,7 @@ static bool open_log(struct world *world)
 {
     struct log_callbacks callbacks = {.durable = on_durable, .failed = on_failed, .ctx = world};
     world->message[0] = '\0';
-    world->log = log_open(fake_disk_seam(world->fake), &world->options, &callbacks, 1, 0, 0, world->message,
+    world->log = log_open(simulated_disk_seam(world->fake), &world->options, &callbacks, 1, 0, 0, world->message,
                           sizeof world->message);
     LOCKSTEP_ASSERT(world->log != NULL || world->message[0] != '\0');
     return world->log != NULL;
@@ -102,7 +102,7 @@ static void fill_log(struct world *world)
         append(world, index, how % 16 == 15 ? 3000 : (size_t)(how % 16) * 7);
         if (how % 3 == 0) {
             log_flush(world->log);
-            fake_disk_run_all(world->fake);
+            simulated_disk_run_all(world->fake);
         }
     }
 }
@@ -111,13 +111,13 @@ static void fill_log(struct world *world)
 static void crash(struct world *world)
 {
     /* The disk in memory would bring unsynced bytes back from before they were damaged. */
-    enum fake_end end = input_below(&world->input, 2) == 0 || world->damaged ? FAKE_KILL : FAKE_POWER;
-    world->lost_power = end == FAKE_POWER;
-    fake_disk_end(world->fake, end);
-    fake_disk_run_all(world->fake);
+    enum simulated_ending end = input_below(&world->input, 2) == 0 || world->damaged ? SIMULATED_KILL : SIMULATED_POWER;
+    world->lost_power = end == SIMULATED_POWER;
+    simulated_disk_end(world->fake, end);
+    simulated_disk_run_all(world->fake);
     log_close(world->log);
     world->log = NULL;
-    fake_disk_boot(world->fake);
+    simulated_disk_boot(world->fake);
 }
 
 /* F3 */
@@ -140,7 +140,7 @@ static void check_log(struct world *world)
     world->durable = last;
     append(world, last + 1, 40);
     log_flush(world->log);
-    fake_disk_run_all(world->fake);
+    simulated_disk_run_all(world->fake);
     LOCKSTEP_ASSERT(world->durable == last + 1 && !world->failed);
     crash(world);
     bool opened = open_log(world);
@@ -193,14 +193,14 @@ static void damage(struct world *world)
         uint8_t how = input_byte(&world->input);
         unsigned file = how % FILES;
         size_t size;
-        uint8_t *bytes = fake_disk_bytes(world->fake, files[file], &size);
+        uint8_t *bytes = simulated_disk_bytes(world->fake, files[file], &size);
         size_t at = input_u16(&world->input);
         uint8_t value = input_byte(&world->input);
         if (bytes == NULL || size == 0) {
             continue;
         }
         if (how >= 0xf8) {
-            (void)fake_disk_remove(world->fake, files[file]); /* it is there */
+            (void)simulated_disk_remove(world->fake, files[file]); /* it is there */
             world->damaged = true;
             world->rot_only = false;
             continue;
@@ -226,7 +226,7 @@ static void store_metadata(struct world *world)
     world->metadata.formed = input_below(&world->input, 2) == 1;
     world->metadata.known_count = input_below(&world->input, METADATA_KNOWN_MAX + 1);
     bool stored =
-        metadata_store(fake_disk_seam(world->fake), &world->metadata, world->message, sizeof world->message);
+        metadata_store(simulated_disk_seam(world->fake), &world->metadata, world->message, sizeof world->message);
     LOCKSTEP_ASSERT(stored);
 }
 
@@ -235,7 +235,7 @@ static void check_metadata(struct world *world)
 {
     struct metadata found;
     struct metadata again;
-    struct disk *disk = fake_disk_seam(world->fake);
+    struct disk *disk = simulated_disk_seam(world->fake);
     world->message[0] = '\0';
     enum metadata_result result = metadata_load(disk, &found, world->message, sizeof world->message);
     if (result != METADATA_OK) {
@@ -262,7 +262,7 @@ static void write_snapshot(struct world *world)
 {
     static struct snapshot_info info;
     static uint8_t bytes[SNAPSHOT_HEADER_BYTES + SNAPSHOT_CONFIGURATION_BYTES_MAX + 4 * BODY_BYTES_MAX];
-    struct disk *disk = fake_disk_seam(world->fake);
+    struct disk *disk = simulated_disk_seam(world->fake);
     struct disk_file *file;
     char name[SNAPSHOT_NAME_BYTES];
     uint8_t how = input_byte(&world->input);
@@ -315,7 +315,7 @@ static void check_snapshots(struct world *world)
 {
     world->message[0] = '\0';
     struct snapshots *snapshots =
-        snapshots_open(fake_disk_seam(world->fake), CLUSTER, world->message, sizeof world->message);
+        snapshots_open(simulated_disk_seam(world->fake), CLUSTER, world->message, sizeof world->message);
     if (snapshots == NULL) {
         LOCKSTEP_ASSERT(world->message[0] != '\0');
         return;
@@ -327,7 +327,7 @@ static void check_snapshots(struct world *world)
         bool loaded = snapshots_load(snapshots, count_bytes, &count, world->message, sizeof world->message);
         LOCKSTEP_ASSERT(loaded && count == expected);
     }
-    fake_disk_run_all(world->fake);
+    simulated_disk_run_all(world->fake);
     snapshots_close(snapshots);
 }
 
@@ -337,7 +337,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
     struct world world = {
         .input = input_of(data, size),
-        .fake = fake_disk_create(1),
+        .fake = simulated_disk_create_harsh(1),
         .options = {.segment_bytes = 4096,
                     .cache_bytes = 1024 * 1024,
                     .node_id = NODE,
@@ -350,7 +350,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
             write_snapshot(&world);
         }
         check_snapshots(&world);
-        fake_disk_free(world.fake);
+        simulated_disk_free(world.fake);
         return 0;
     }
     store_metadata(&world);
@@ -366,9 +366,9 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
             LOCKSTEP_ASSERT(log_last_index(world.log) >= acknowledged); /* F2 */
         }
         check_log(&world);
-        fake_disk_run_all(world.fake);
+        simulated_disk_run_all(world.fake);
         log_close(world.log);
     }
-    fake_disk_free(world.fake);
+    simulated_disk_free(world.fake);
     return 0;
 }

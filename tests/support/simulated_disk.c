@@ -27,6 +27,7 @@ void simulated_inode_unref(struct inode *inode)
     if (--inode->refs == 0) {
         free(inode->data);
         free(inode->durable);
+        simulated_unsynced_clear(inode);
         free(inode->unsynced);
         free(inode);
     }
@@ -42,7 +43,7 @@ struct name *simulated_names_find(struct names *names, const char *name)
     return NULL;
 }
 
-static void remove_name(struct names *names, const char *name)
+void simulated_names_remove(struct names *names, const char *name)
 {
     struct name *at = simulated_names_find(names, name);
     if (at != NULL) {
@@ -54,7 +55,7 @@ static void remove_name(struct names *names, const char *name)
 void simulated_names_set(struct names *names, const char *name, struct inode *inode)
 {
     inode->refs++;
-    remove_name(names, name);
+    simulated_names_remove(names, name);
     LOCKSTEP_ASSERT(names->count < NAMES_MAX);
     struct name *at = &names->list[names->count++];
     simulated_name_copy(at->name, name);
@@ -79,7 +80,7 @@ void simulated_names_copy(struct names *to, const struct names *from)
 void simulated_change_apply(struct names *names, const struct change *change)
 {
     if (change->from[0] != 0) {
-        remove_name(names, change->from);
+        simulated_names_remove(names, change->from);
     }
     if (change->to[0] != 0) {
         simulated_names_set(names, change->to, change->inode);
@@ -88,25 +89,42 @@ void simulated_change_apply(struct names *names, const struct change *change)
 
 static void note_change(struct simulated_disk *disk, const char *from, const char *to, struct inode *inode)
 {
-    LOCKSTEP_ASSERT(disk->changes_count < NAMES_MAX);
-    struct change *change = &disk->changes[disk->changes_count++];
+    LOCKSTEP_ASSERT(disk->contents->changes_count < NAMES_MAX);
+    struct change *change = &disk->contents->changes[disk->contents->changes_count++];
     memset(change, 0, sizeof *change);
     simulated_name_copy(change->from, from);
     simulated_name_copy(change->to, to);
     change->inode = inode;
     inode->refs++;
-    simulated_change_apply(&disk->names, change);
+    simulated_change_apply(&disk->contents->names, change);
 }
 
-static bool in_directory(const struct change *change, const char *directory)
+bool simulated_in_directory(const char *name, const char *directory)
 {
-    const char *name = change->to[0] != 0 ? change->to : change->from;
     const char *slash = strchr(name, '/');
     size_t size = slash == NULL ? 0 : (size_t)(slash - name);
     return size == strlen(directory) && strncmp(name, directory, size) == 0;
 }
 
 /* ---- the file calls ---- */
+
+/* A call that changes something begins. @return 0, or the error of simulated_disk_fail_at(). */
+static int begin_call(struct simulated_disk *disk)
+{
+    if (++disk->calls != disk->fail_call) {
+        return 0;
+    }
+    disk->failed = true;
+    return -disk->fail_error;
+}
+
+/* The call has had its effect on what is not synced. */
+static void end_call(struct simulated_disk *disk)
+{
+    if (disk->calls == disk->end_call) {
+        simulated_end(disk);
+    }
+}
 
 /* The process ends before a call that is done as a whole or not at all. */
 static void step(struct simulated_disk *disk, const char *name)
@@ -116,19 +134,32 @@ static void step(struct simulated_disk *disk, const char *name)
     }
 }
 
-/* @return 0, or the error that this call is to have. */
+/* begin_call() for the calls that a full disk fails. @return 0, or the error that this call is to have. */
 static int fault(struct simulated_disk *disk, const char *name)
 {
+    int error = begin_call(disk);
+    if (error != 0) {
+        return error;
+    }
     if (disk->full[0] != 0 && strncmp(name, disk->full, strlen(disk->full)) == 0) {
         return -ENOSPC;
     }
     return disk->fail_in > 0 && --disk->fail_in == 0 ? -EIO : 0;
 }
 
+/* The same for a call after which the file has at least `size` bytes. */
+static int fault_of_growth(struct simulated_disk *disk, const struct disk_file *file, uint64_t size)
+{
+    int error = fault(disk, file->name);
+    bool fits = disk->limit == UINT64_MAX || size <= file->inode->size ||
+                simulated_disk_used(disk) + size - file->inode->size <= disk->limit;
+    return error != 0 || fits ? error : -ENOSPC;
+}
+
 static int disk_open(struct disk *seam, const char *name, int flags, struct disk_file **ret_file)
 {
     struct simulated_disk *disk = disk_of(seam);
-    struct name *at = simulated_names_find(&disk->names, name);
+    struct name *at = simulated_names_find(&disk->contents->names, name);
     LOCKSTEP_ASSERT(strlen(name) < NAME_BYTES);
     if (at == NULL && (flags & DISK_CREATE) == 0) {
         return -ENOENT;
@@ -144,19 +175,22 @@ static int disk_open(struct disk *seam, const char *name, int flags, struct disk
         }
         struct inode *inode = calloc(1, sizeof *inode);
         note_change(disk, "", name, inode);
-        at = simulated_names_find(&disk->names, name);
+        end_call(disk);
+        at = simulated_names_find(&disk->contents->names, name);
     }
     struct disk_file *file = calloc(1, sizeof *file);
     file->inode = at->inode;
     file->inode->refs++;
     memcpy(file->name, name, strlen(name) + 1);
+    disk->open_files++;
     *ret_file = file;
     return 0;
 }
 
 static void disk_close(struct disk *seam, struct disk_file *file)
 {
-    (void)seam;
+    LOCKSTEP_ASSERT(disk_of(seam)->open_files > 0);
+    disk_of(seam)->open_files--;
     simulated_inode_unref(file->inode);
     free(file);
 }
@@ -184,13 +218,21 @@ void simulated_grow(uint8_t **data, size_t *capacity, size_t size)
     }
 }
 
-void simulated_note_unsynced(struct inode *inode, uint64_t offset, uint64_t size)
+void simulated_note_unsynced(struct inode *inode, uint64_t offset, uint64_t size, const void *data)
 {
     if (inode->unsynced_count == inode->unsynced_capacity) {
         inode->unsynced_capacity = inode->unsynced_capacity == 0 ? 16 : inode->unsynced_capacity * 2;
         inode->unsynced = realloc(inode->unsynced, inode->unsynced_capacity * sizeof *inode->unsynced);
     }
-    inode->unsynced[inode->unsynced_count++] = (struct span){offset, size};
+    uint8_t *copy = data == NULL ? NULL : memcpy(malloc(size + 1), data, size);
+    inode->unsynced[inode->unsynced_count++] = (struct span){offset, size, copy};
+}
+
+void simulated_unsynced_clear(struct inode *inode)
+{
+    while (inode->unsynced_count > 0) {
+        free(inode->unsynced[--inode->unsynced_count].data);
+    }
 }
 
 static void put(struct simulated_disk *disk, const struct disk_file *file, const void *data, size_t size,
@@ -206,7 +248,7 @@ static void put(struct simulated_disk *disk, const struct disk_file *file, const
     if (offset + size > inode->size) {
         inode->size = (size_t)offset + size;
     }
-    simulated_note_unsynced(inode, offset, size);
+    simulated_note_unsynced(inode, offset, size, disk->harsh ? data : NULL);
 }
 
 static int disk_write(struct disk *seam, struct disk_file *file, const void *data, size_t size,
@@ -218,18 +260,19 @@ static int disk_write(struct disk *seam, struct disk_file *file, const void *dat
         put(disk, file, data, (size_t)(pages * PAGE), offset);
         simulated_end(disk);
     }
-    int error = fault(disk, file->name);
+    int error = fault_of_growth(disk, file, offset + size);
     if (error == 0) {
         put(disk, file, data, size, offset);
+        end_call(disk);
     }
     return error;
 }
 
 /* Of what a failed sync was to write, some sectors are on the disk, and the others never will be, unless they are written anew:
- * the kernel takes them for written, and shows them. */
+ * the kernel takes them for written, and shows them. A harsh disk has none of them. */
 static void forget_unsynced(struct simulated_disk *disk, struct inode *inode)
 {
-    for (unsigned i = 0; i < inode->unsynced_count; i++) {
+    for (unsigned i = 0; i < inode->unsynced_count && !disk->harsh; i++) {
         uint64_t end = inode->unsynced[i].offset + inode->unsynced[i].size;
         end = end < inode->durable_size ? end : inode->durable_size;
         end = end < inode->size ? end : inode->size;
@@ -241,7 +284,7 @@ static void forget_unsynced(struct simulated_disk *disk, struct inode *inode)
             }
         }
     }
-    inode->unsynced_count = 0;
+    simulated_unsynced_clear(inode);
 }
 
 static int disk_sync(struct disk *seam, struct disk_file *file)
@@ -249,6 +292,7 @@ static int disk_sync(struct disk *seam, struct disk_file *file)
     struct inode *inode = file->inode;
     step(disk_of(seam), file->name);
     int error = fault(disk_of(seam), file->name);
+    end_call(disk_of(seam));
     if (error != 0) {
         forget_unsynced(disk_of(seam), inode);
         return error;
@@ -266,7 +310,7 @@ static int disk_sync(struct disk *seam, struct disk_file *file)
         memset(inode->durable + inode->size, 0, inode->durable_size - inode->size);
     }
     inode->durable_size = inode->size;
-    inode->unsynced_count = 0;
+    simulated_unsynced_clear(inode);
     return 0;
 }
 
@@ -274,16 +318,20 @@ static int disk_allocate(struct disk *seam, struct disk_file *file, uint64_t siz
 {
     struct inode *inode = file->inode;
     step(disk_of(seam), file->name);
-    int error = fault(disk_of(seam), file->name);
+    int error = fault_of_growth(disk_of(seam), file, size);
     if (error != 0) {
         return error;
     }
     simulated_grow(&inode->data, &inode->capacity, (size_t)size);
-    if (size < inode->size) {
+    if (disk_of(seam)->harsh) {
+        LOCKSTEP_ASSERT(size >= inode->size);
+        simulated_note_unsynced(inode, size, 0, "");
+    } else if (size < inode->size) {
         memset(inode->data + size, 0, inode->size - (size_t)size);
-        simulated_note_unsynced(inode, size, inode->size - size);
+        simulated_note_unsynced(inode, size, inode->size - size, NULL);
     }
     inode->size = (size_t)size;
+    end_call(disk_of(seam));
     return 0;
 }
 
@@ -296,7 +344,7 @@ static int64_t disk_size(struct disk *seam, struct disk_file *file)
 static int disk_rename(struct disk *seam, const char *from, const char *to)
 {
     struct simulated_disk *disk = disk_of(seam);
-    struct name *at = simulated_names_find(&disk->names, from);
+    struct name *at = simulated_names_find(&disk->contents->names, from);
     if (at == NULL) {
         return -ENOENT;
     }
@@ -307,26 +355,32 @@ static int disk_rename(struct disk *seam, const char *from, const char *to)
     }
     simulated_rot_overwritten(disk, to, 0, UINT64_MAX);
     note_change(disk, from, to, at->inode);
+    end_call(disk);
     return 0;
 }
 
 static int disk_unlink(struct disk *seam, const char *name)
 {
     struct simulated_disk *disk = disk_of(seam);
-    struct name *at = simulated_names_find(&disk->names, name);
+    struct name *at = simulated_names_find(&disk->contents->names, name);
     if (at == NULL) {
         return -ENOENT;
     }
     step(disk, name);
-    note_change(disk, name, "", at->inode);
-    return 0;
+    int error = begin_call(disk);
+    if (error == 0) {
+        note_change(disk, name, "", at->inode);
+        end_call(disk);
+    }
+    return error;
 }
 
 static int disk_make_dir(struct disk *seam, const char *name)
 {
-    (void)seam;
     (void)name;
-    return 0;
+    int error = begin_call(disk_of(seam));
+    end_call(disk_of(seam));
+    return error;
 }
 
 static int disk_sync_dir(struct disk *seam, const char *name)
@@ -335,19 +389,20 @@ static int disk_sync_dir(struct disk *seam, const char *name)
     unsigned kept = 0;
     step(disk, name);
     int error = fault(disk, name);
+    end_call(disk);
     if (error != 0) {
         return error;
     }
-    for (unsigned i = 0; i < disk->changes_count; i++) {
-        struct change *change = &disk->changes[i];
-        if (in_directory(change, name)) {
-            simulated_change_apply(&disk->durable, change);
+    for (unsigned i = 0; i < disk->contents->changes_count; i++) {
+        struct change *change = &disk->contents->changes[i];
+        if (simulated_in_directory(change->to[0] != 0 ? change->to : change->from, name)) {
+            simulated_change_apply(&disk->contents->durable, change);
             simulated_inode_unref(change->inode);
         } else {
-            disk->changes[kept++] = *change;
+            disk->contents->changes[kept++] = *change;
         }
     }
-    disk->changes_count = kept;
+    disk->contents->changes_count = kept;
     return 0;
 }
 
@@ -357,10 +412,9 @@ static int disk_list(struct disk *seam, const char *name, void (*each)(void *ctx
     struct simulated_disk *disk = disk_of(seam);
     char entries[NAMES_MAX][NAME_BYTES];
     unsigned count = 0;
-    for (unsigned i = 0; i < disk->names.count; i++) {
-        const char *full = disk->names.list[i].name, *slash = strchr(full, '/');
-        size_t size = slash == NULL ? 0 : (size_t)(slash - full);
-        if (size == strlen(name) && strncmp(full, name, size) == 0) {
+    for (unsigned i = 0; i < disk->contents->names.count; i++) {
+        const char *full = disk->contents->names.list[i].name, *slash = strchr(full, '/');
+        if (simulated_in_directory(full, name)) {
             simulated_name_copy(entries[count++], slash == NULL ? full : slash + 1);
         }
     }
@@ -368,25 +422,6 @@ static int disk_list(struct disk *seam, const char *name, void (*each)(void *ctx
         each(ctx, entries[i]);
     }
     return 0;
-}
-
-static uint64_t due_after_latency(const struct simulated_disk *disk)
-{
-    return disk->now + disk->latency_min +
-           simulated_random(disk->random, disk->latency_max - disk->latency_min + 1);
-}
-
-static void disk_submit(struct disk *seam, unsigned lane, struct disk_job *job)
-{
-    struct simulated_disk *disk = disk_of(seam);
-    job->next = NULL;
-    if (disk->lanes[lane].first == NULL) {
-        disk->lanes[lane].first = job;
-        disk->lanes[lane].due = due_after_latency(disk);
-    } else {
-        disk->lanes[lane].last->next = job;
-    }
-    disk->lanes[lane].last = job;
 }
 
 static const struct disk_ops ops = {
@@ -402,10 +437,10 @@ static const struct disk_ops ops = {
     .make_dir = disk_make_dir,
     .sync_dir = disk_sync_dir,
     .list = disk_list,
-    .submit = disk_submit,
+    .submit = simulated_submit,
 };
 
-/* ---- for the cluster ---- */
+/* ---- for the tests ---- */
 
 struct simulated_disk *simulated_disk_create(uint64_t *random)
 {
@@ -414,6 +449,17 @@ struct simulated_disk *simulated_disk_create(uint64_t *random)
     disk->seam.ops = &ops;
     disk->random = random;
     disk->latency_max = 1;
+    disk->limit = UINT64_MAX;
+    disk->contents = simulated_contents_create();
+    return disk;
+}
+
+struct simulated_disk *simulated_disk_create_harsh(uint64_t seed)
+{
+    struct simulated_disk *disk = simulated_disk_create(NULL);
+    disk->own_random = seed;
+    disk->random = &disk->own_random;
+    disk->harsh = true;
     return disk;
 }
 
@@ -422,119 +468,10 @@ struct disk *simulated_disk_seam(struct simulated_disk *disk)
     return &disk->seam;
 }
 
-static void changes_clear(struct simulated_disk *disk)
-{
-    while (disk->changes_count > 0) {
-        simulated_inode_unref(disk->changes[--disk->changes_count].inode);
-    }
-}
-
-void simulated_disk_wipe(struct simulated_disk *disk)
-{
-    changes_clear(disk);
-    simulated_names_clear(&disk->names);
-    simulated_names_clear(&disk->durable);
-}
-
-void simulated_disk_copy(struct simulated_disk *disk, const struct simulated_disk *from)
-{
-    for (unsigned i = 0; i < from->names.count; i++) {
-        const struct inode *inode = from->names.list[i].inode;
-        struct inode *copy = calloc(1, sizeof *copy);
-        LOCKSTEP_ASSERT(copy != NULL);
-        simulated_grow(&copy->data, &copy->capacity, inode->size);
-        simulated_grow(&copy->durable, &copy->durable_capacity, inode->size);
-        memcpy(copy->data, inode->data, inode->size);
-        memcpy(copy->durable, inode->data, inode->size);
-        copy->size = copy->durable_size = inode->size;
-        simulated_names_set(&disk->names, from->names.list[i].name, copy);
-        simulated_names_set(&disk->durable, from->names.list[i].name, copy);
-    }
-}
-
-void simulated_disk_away(struct simulated_disk *disk, bool away)
-{
-    LOCKSTEP_ASSERT(!simulated_disk_busy(disk));
-    if (away && disk->away == NULL) {
-        disk->away = malloc(sizeof *disk->away);
-        LOCKSTEP_ASSERT(disk->away != NULL);
-        disk->away->names = disk->names;
-        disk->away->durable = disk->durable;
-        memcpy(disk->away->changes, disk->changes, sizeof disk->changes);
-        disk->away->changes_count = disk->changes_count;
-        disk->names.count = disk->durable.count = disk->changes_count = 0;
-    } else if (!away && disk->away != NULL) {
-        simulated_disk_wipe(disk);
-        disk->names = disk->away->names;
-        disk->durable = disk->away->durable;
-        memcpy(disk->changes, disk->away->changes, sizeof disk->changes);
-        disk->changes_count = disk->away->changes_count;
-        free(disk->away);
-        disk->away = NULL;
-    }
-}
-
 void simulated_disk_free(struct simulated_disk *disk)
 {
-    simulated_disk_away(disk, false);
-    simulated_disk_wipe(disk);
-    simulated_survivors_clear(disk);
+    simulated_contents_free(disk->contents);
+    simulated_contents_free(disk->survivors);
+    simulated_contents_free(disk->away);
     free(disk);
-}
-
-bool simulated_disk_run(struct simulated_disk *disk, uint64_t now)
-{
-    bool ran = false;
-    disk->now = now;
-    for (unsigned lane = 0; lane < DISK_LANES; lane++) {
-        struct disk_job *job = disk->lanes[lane].first;
-        if (job == NULL || disk->lanes[lane].due > now) {
-            continue;
-        }
-        disk->lanes[lane].first = job->next;
-        disk->lanes[lane].due = due_after_latency(disk);
-        disk->works = true;
-        job->work(job);
-        disk->works = false;
-        job->done(job);
-        ran = true;
-    }
-    return ran;
-}
-
-void simulated_disk_drain(struct simulated_disk *disk)
-{
-    for (unsigned jobs = 0; simulated_disk_busy(disk); jobs++) {
-        LOCKSTEP_ASSERT(jobs < 100000);
-        disk->lanes[0].due = disk->lanes[1].due = disk->now;
-        (void)simulated_disk_run(disk, disk->now);
-    }
-}
-
-uint64_t simulated_disk_due(const struct simulated_disk *disk)
-{
-    uint64_t due = UINT64_MAX;
-    for (unsigned lane = 0; lane < DISK_LANES; lane++) {
-        if (disk->lanes[lane].first != NULL && disk->lanes[lane].due < due) {
-            due = disk->lanes[lane].due;
-        }
-    }
-    return due;
-}
-
-bool simulated_disk_busy(const struct simulated_disk *disk)
-{
-    return simulated_disk_due(disk) != UINT64_MAX;
-}
-
-bool simulated_disk_works(const struct simulated_disk *disk)
-{
-    return disk->works;
-}
-
-void simulated_disk_latency(struct simulated_disk *disk, uint64_t now, unsigned min, unsigned max)
-{
-    disk->now = now;
-    disk->latency_min = min;
-    disk->latency_max = max;
 }

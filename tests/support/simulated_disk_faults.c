@@ -38,13 +38,42 @@ static struct inode *inode_after_crash(struct simulated_disk *disk, const struct
     return after;
 }
 
-void simulated_survivors_clear(struct simulated_disk *disk)
+/* Bytes from..to of the write reach the file, which grows if they end after it. */
+static void keep_part(struct inode *after, const struct span *write, size_t from, size_t to)
 {
-    simulated_names_clear(&disk->survivors);
-    simulated_names_clear(&disk->survivors_durable);
-    while (disk->survivors_changes_count > 0) {
-        simulated_inode_unref(disk->survivors_changes[--disk->survivors_changes_count].inode);
+    size_t end = (size_t)write->offset + to;
+    simulated_grow(&after->data, &after->capacity, end + 1);
+    after->size = end > after->size ? end : after->size;
+    memcpy(after->data + write->offset + from, write->data + from, to - from);
+}
+
+/* The same on a harsh disk. Of each write it keeps nothing, all, a first part, a last part, or all but a hole. */
+static struct inode *inode_after_harsh_crash(struct simulated_disk *disk, const struct inode *inode)
+{
+    struct inode *after = calloc(1, sizeof *after);
+    simulated_grow(&after->data, &after->capacity, inode->durable_size + 1);
+    if (inode->durable_size > 0) {
+        memcpy(after->data, inode->durable, inode->durable_size);
     }
+    after->size = inode->durable_size;
+    for (unsigned i = 0; i < inode->unsynced_count; i++) {
+        const struct span *write = &inode->unsynced[i];
+        enum { NOTHING, ALL, FIRST, LAST, HOLE, WAYS } way = simulated_random(disk->random, WAYS);
+        size_t cut = way == ALL ? write->size : simulated_random(disk->random, write->size + 1);
+        if (way == ALL || way == FIRST || way == HOLE) {
+            keep_part(after, write, 0, cut);
+        }
+        if (way == HOLE) {
+            cut += simulated_random(disk->random, write->size + 1 - cut);
+        }
+        if (way == LAST || way == HOLE) {
+            keep_part(after, write, cut, write->size);
+        }
+    }
+    simulated_grow(&after->durable, &after->durable_capacity, after->size + 1);
+    memcpy(after->durable, after->data, after->size);
+    after->durable_size = after->size;
+    return after;
 }
 
 /* @return false if it was decided before what survives. */
@@ -52,11 +81,10 @@ static bool process_ends(struct simulated_disk *disk)
 {
     simulated_disk_heal(disk);
     disk->end_in = 0;
-    if (disk->crashed) {
+    if (disk->survivors != NULL) {
         return false;
     }
-    disk->crashed = true;
-    simulated_survivors_clear(disk);
+    disk->survivors = simulated_contents_create();
     return true;
 }
 
@@ -66,16 +94,17 @@ void simulated_disk_crash(struct simulated_disk *disk)
     if (!process_ends(disk)) {
         return;
     }
-    simulated_names_copy(&names, &disk->durable);
-    unsigned kept = (unsigned)simulated_random(disk->random, disk->changes_count + 1);
+    simulated_names_copy(&names, &disk->contents->durable);
+    unsigned kept = (unsigned)simulated_random(disk->random, disk->contents->changes_count + 1);
     for (unsigned i = 0; i < kept; i++) {
-        simulated_change_apply(&names, &disk->changes[i]);
+        simulated_change_apply(&names, &disk->contents->changes[i]);
     }
     for (unsigned i = 0; i < names.count; i++) {
-        simulated_names_set(&disk->survivors, names.list[i].name,
-                            inode_after_crash(disk, names.list[i].inode));
+        const struct inode *inode = names.list[i].inode;
+        simulated_names_set(&disk->survivors->names, names.list[i].name,
+                            disk->harsh ? inode_after_harsh_crash(disk, inode) : inode_after_crash(disk, inode));
     }
-    simulated_names_copy(&disk->survivors_durable, &disk->survivors);
+    simulated_names_copy(&disk->survivors->durable, &disk->survivors->names);
     simulated_names_clear(&names);
 }
 
@@ -94,7 +123,8 @@ static struct inode *inode_copy(const struct inode *inode)
     copy->size = inode->size;
     copy->durable_size = inode->durable_size;
     for (unsigned i = 0; i < inode->unsynced_count; i++) {
-        simulated_note_unsynced(copy, inode->unsynced[i].offset, inode->unsynced[i].size);
+        simulated_note_unsynced(copy, inode->unsynced[i].offset, inode->unsynced[i].size,
+                                inode->unsynced[i].data);
     }
     return copy;
 }
@@ -126,25 +156,25 @@ void simulated_disk_kill(struct simulated_disk *disk)
     if (!process_ends(disk)) {
         return;
     }
-    names_copied(&disk->survivors, &disk->names);
-    names_copied(&disk->survivors_durable, &disk->durable);
-    for (unsigned i = 0; i < disk->changes_count; i++) {
-        struct change *change = &disk->survivors_changes[disk->survivors_changes_count++];
-        *change = disk->changes[i];
+    names_copied(&disk->survivors->names, &disk->contents->names);
+    names_copied(&disk->survivors->durable, &disk->contents->durable);
+    for (unsigned i = 0; i < disk->contents->changes_count; i++) {
+        struct change *change = &disk->survivors->changes[disk->survivors->changes_count++];
+        *change = disk->contents->changes[i];
         change->inode = copied(change->inode);
         change->inode->refs++;
     }
-    forget_copies(&disk->names);
-    forget_copies(&disk->durable);
-    for (unsigned i = 0; i < disk->changes_count; i++) {
-        disk->changes[i].inode->copy = NULL;
+    forget_copies(&disk->contents->names);
+    forget_copies(&disk->contents->durable);
+    for (unsigned i = 0; i < disk->contents->changes_count; i++) {
+        disk->contents->changes[i].inode->copy = NULL;
     }
 }
 
 void simulated_disk_end_after(struct simulated_disk *disk, const char *prefix, unsigned calls, bool power,
                               void (*ended)(void *ctx), void *ctx)
 {
-    disk->end_in = ended == NULL || disk->crashed ? 0 : calls + 1;
+    disk->end_in = ended == NULL || disk->survivors != NULL ? 0 : calls + 1;
     disk->end_power = power;
     simulated_name_copy(disk->end_prefix, prefix);
     disk->ended = ended;
@@ -157,32 +187,66 @@ bool simulated_ends(struct simulated_disk *disk, const char *name)
            --disk->end_in == 0;
 }
 
-void simulated_end(struct simulated_disk *disk)
+void simulated_disk_end(struct simulated_disk *disk, enum simulated_ending ending)
 {
-    if (disk->end_power) {
+    if (ending == SIMULATED_POWER) {
         simulated_disk_crash(disk);
     } else {
         simulated_disk_kill(disk);
     }
-    disk->ended(disk->ended_ctx);
+}
+
+void simulated_disk_end_at(struct simulated_disk *disk, unsigned call, enum simulated_ending ending)
+{
+    disk->end_call = call;
+    disk->end_power = ending == SIMULATED_POWER;
+}
+
+void simulated_end(struct simulated_disk *disk)
+{
+    simulated_disk_end(disk, disk->end_power ? SIMULATED_POWER : SIMULATED_KILL);
+    if (disk->ended != NULL) {
+        disk->ended(disk->ended_ctx);
+    }
+}
+
+bool simulated_disk_is_off(const struct simulated_disk *disk)
+{
+    return disk->survivors != NULL;
 }
 
 void simulated_disk_boot(struct simulated_disk *disk)
 {
     LOCKSTEP_ASSERT(!simulated_disk_busy(disk));
-    if (!disk->crashed) {
-        return;
+    disk->end_call = 0;
+    simulated_disk_fail_at(disk, 0, 0);
+    if (disk->survivors != NULL) {
+        simulated_contents_free(disk->contents);
+        disk->contents = disk->survivors;
+        disk->survivors = NULL;
     }
-    simulated_disk_wipe(disk);
-    simulated_names_copy(&disk->names, &disk->survivors);
-    simulated_names_copy(&disk->durable, &disk->survivors_durable);
-    for (unsigned i = 0; i < disk->survivors_changes_count; i++) {
-        disk->changes[i] = disk->survivors_changes[i];
-        disk->changes[i].inode->refs++;
-    }
-    disk->changes_count = disk->survivors_changes_count;
-    simulated_survivors_clear(disk);
-    disk->crashed = false;
+}
+
+unsigned simulated_disk_calls(const struct simulated_disk *disk)
+{
+    return disk->calls;
+}
+
+void simulated_disk_fail_at(struct simulated_disk *disk, unsigned call, int error)
+{
+    disk->fail_call = call;
+    disk->fail_error = error;
+    disk->failed = false;
+}
+
+bool simulated_disk_has_failed(const struct simulated_disk *disk)
+{
+    return disk->failed;
+}
+
+void simulated_disk_limit(struct simulated_disk *disk, uint64_t bytes)
+{
+    disk->limit = bytes;
 }
 
 void simulated_disk_full(struct simulated_disk *disk, const char *prefix)
@@ -212,7 +276,7 @@ bool simulated_disk_fails(const struct simulated_disk *disk)
 /* Give the byte one value instead of another, in the present and in the durable contents. */
 static void turn_byte(struct simulated_disk *disk, uint8_t from, uint8_t to)
 {
-    struct name *at = simulated_names_find(&disk->names, disk->rot.name);
+    struct name *at = simulated_names_find(&disk->contents->names, disk->rot.name);
     uint64_t offset = disk->rot.offset;
     if (at == NULL) {
         return;
@@ -236,10 +300,10 @@ void simulated_rot_overwritten(struct simulated_disk *disk, const char *name, ui
 
 bool simulated_disk_rot(struct simulated_disk *disk, char *ret_name, size_t name_size, uint64_t *ret_offset)
 {
-    if (disk->names.count == 0) {
+    if (disk->contents->names.count == 0) {
         return false;
     }
-    const struct name *at = &disk->names.list[simulated_random(disk->random, disk->names.count)];
+    const struct name *at = &disk->contents->names.list[simulated_random(disk->random, disk->contents->names.count)];
     if (at->inode->size == 0) {
         return false;
     }

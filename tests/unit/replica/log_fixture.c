@@ -28,7 +28,7 @@ bool log_test_open(struct fixture *fixture)
     struct log_callbacks callbacks = {.durable = on_durable, .failed = on_failed, .ctx = fixture};
     fixture->message[0] = 0;
     fixture->log =
-        log_open(fake_disk_seam(fixture->fake), &fixture->options, &callbacks, fixture->first_if_empty, 0,
+        log_open(simulated_disk_seam(fixture->fake), &fixture->options, &callbacks, fixture->first_if_empty, 0,
                  fixture->snapshot_index, fixture->message, sizeof fixture->message);
     assert_true(fixture->log != NULL || fixture->message[0] != 0);
     if (fixture->log == NULL) {
@@ -42,7 +42,7 @@ bool log_test_open(struct fixture *fixture)
 struct fixture log_test_make(void)
 {
     struct fixture fixture = {
-        .fake = fake_disk_create(1),
+        .fake = simulated_disk_create_harsh(1),
         .options = {.segment_bytes = 4096, .cache_bytes = 1024 * 1024, .node_id = 3, .cluster_id = 9},
         .first_if_empty = 1,
     };
@@ -63,17 +63,17 @@ void log_test_close(struct fixture *fixture)
 
 void log_test_tear_down(struct fixture *fixture)
 {
-    fake_disk_run_all(fixture->fake);
+    simulated_disk_run_all(fixture->fake);
     log_test_close(fixture);
-    fake_disk_free(fixture->fake);
+    simulated_disk_free(fixture->fake);
 }
 
-bool log_test_restart(struct fixture *fixture, enum fake_end end)
+bool log_test_restart(struct fixture *fixture, enum simulated_ending end)
 {
-    fake_disk_end(fixture->fake, end);
-    fake_disk_run_all(fixture->fake);
+    simulated_disk_end(fixture->fake, end);
+    simulated_disk_run_all(fixture->fake);
     log_test_close(fixture);
-    fake_disk_boot(fixture->fake);
+    simulated_disk_boot(fixture->fake);
     return log_test_open(fixture);
 }
 
@@ -89,7 +89,7 @@ void log_test_append_durably(struct fixture *fixture, uint64_t index, uint64_t t
 {
     log_test_append(fixture, index, term, size);
     log_flush(fixture->log);
-    fake_disk_run_all(fixture->fake);
+    simulated_disk_run_all(fixture->fake);
     assert_int_equal(fixture->durable, index);
 }
 
@@ -111,7 +111,7 @@ void log_test_assert_says(const char *message, const char *expected)
     }
 }
 
-void log_test_refused(struct fake_disk *copy, const struct fixture *like, const char *expected)
+void log_test_refused(struct simulated_disk *copy, const struct fixture *like, const char *expected)
 {
     struct fixture fixture = *like;
     fixture.fake = copy;
@@ -121,5 +121,5 @@ void log_test_refused(struct fake_disk *copy, const struct fixture *like, const 
                  (unsigned long long)log_last_index(fixture.log), expected);
     }
     log_test_assert_says(fixture.message, expected);
-    fake_disk_free(copy);
+    simulated_disk_free(copy);
 }

@@ -15,7 +15,7 @@
 
 #include <cmocka.h>
 
-#include "fake_disk.h"
+#include "tests/support/simulated_disk.h"
 #include "node/storage/log.h"
 #include "tests/support/random.h"
 
@@ -40,7 +40,7 @@ struct held {
 
 struct world {
     uint64_t random, seed;
-    struct fake_disk *fake;
+    struct simulated_disk *fake;
     struct log *log;
     struct log_options options;
     struct state base; /* as it was when it was opened */
@@ -126,7 +126,7 @@ static void note(struct world *world, struct event event)
 static void durable(void *ctx, uint64_t index)
 {
     struct world *world = ctx;
-    if (fake_disk_is_off(world->fake)) {
+    if (simulated_disk_is_off(world->fake)) {
         return;
     }
     assert_int_equal(index, log_durable_index(world->log));
@@ -156,7 +156,7 @@ static void reset_done(void *ctx)
 {
     struct reset_note *reset = ctx;
     struct world *world = reset->world;
-    if (!fake_disk_is_off(world->fake) && reset->event > world->acknowledged) {
+    if (!simulated_disk_is_off(world->fake) && reset->event > world->acknowledged) {
         world->acknowledged = reset->event;
     }
     free(reset);
@@ -338,7 +338,7 @@ static void step(struct world *world)
         check_present(world);
         break;
     default:
-        (void)fake_disk_run_any(world->fake);
+        (void)simulated_disk_run_any(world->fake);
         break;
     }
 }
@@ -399,7 +399,7 @@ static void start(struct world *world)
 {
     char message[512] = "";
     struct log_callbacks callbacks = {.durable = durable, .failed = failed, .ctx = world};
-    world->log = log_open(fake_disk_seam(world->fake), &world->options, &callbacks, world->removed + 1, 0,
+    world->log = log_open(simulated_disk_seam(world->fake), &world->options, &callbacks, world->removed + 1, 0,
                           world->removed, message, sizeof message);
     if (world->log == NULL) {
         fail_msg("seed %llu, start %u: %s", (unsigned long long)world->seed, world->starts, message);
@@ -423,13 +423,13 @@ static void start(struct world *world)
 
 static void stop(struct world *world)
 {
-    fake_disk_run_all(world->fake); /* Without effect: the power is off. */
+    simulated_disk_run_all(world->fake); /* Without effect: the power is off. */
     for (unsigned i = 0; i < HELD_MAX; i++) {
         log_entry_unref(world->held[i].entry);
         world->held[i].entry = NULL;
     }
     log_close(world->log);
-    fake_disk_boot(world->fake);
+    simulated_disk_boot(world->fake);
 }
 
 /* A crash may come during the start itself, too: that one is only tried, its outcome must be a state all the same. */
@@ -437,25 +437,25 @@ static void start_and_crash(struct world *world)
 {
     char message[512] = "";
     struct log_callbacks callbacks = {.durable = durable, .failed = failed, .ctx = world};
-    fake_disk_end_at(world->fake, fake_disk_calls(world->fake) + 1 + (unsigned)chance(world, 12),
-                     (enum fake_end)chance(world, 2));
-    struct log *log = log_open(fake_disk_seam(world->fake), &world->options, &callbacks, world->removed + 1,
+    simulated_disk_end_at(world->fake, simulated_disk_calls(world->fake) + 1 + (unsigned)chance(world, 12),
+                     (enum simulated_ending)chance(world, 2));
+    struct log *log = log_open(simulated_disk_seam(world->fake), &world->options, &callbacks, world->removed + 1,
                                0, world->removed, message, sizeof message);
     if (log == NULL) {
         fail_msg("seed %llu, start %u: %s", (unsigned long long)world->seed, world->starts, message);
     }
     log_clean(log);
-    fake_disk_end(world->fake, FAKE_POWER);
-    fake_disk_run_all(world->fake);
+    simulated_disk_end(world->fake, SIMULATED_POWER);
+    simulated_disk_run_all(world->fake);
     log_close(log);
-    fake_disk_boot(world->fake);
+    simulated_disk_boot(world->fake);
 }
 
 static struct world *run_seed(uint64_t seed)
 {
     struct world *world = calloc(1, sizeof *world);
     world->seed = world->random = seed;
-    world->fake = fake_disk_create(seed * 31 + 1);
+    world->fake = simulated_disk_create_harsh(seed * 31 + 1);
     world->options = (struct log_options){.segment_bytes = 4096 + chance(world, 5) * 4096,
                                           .cache_bytes = 1 + chance(world, 4) * 3000,
                                           .node_id = 3,
@@ -468,16 +468,16 @@ static struct world *run_seed(uint64_t seed)
             start_and_crash(world);
         }
         start(world);
-        fake_disk_end_at(world->fake, fake_disk_calls(world->fake) + 1 + (unsigned)chance(world, 400),
-                         (enum fake_end)chance(world, 2));
-        for (unsigned i = 0; i < 1500 && !fake_disk_is_off(world->fake) && world->now.last < INDEX_MAX - 100;
+        simulated_disk_end_at(world->fake, simulated_disk_calls(world->fake) + 1 + (unsigned)chance(world, 400),
+                         (enum simulated_ending)chance(world, 2));
+        for (unsigned i = 0; i < 1500 && !simulated_disk_is_off(world->fake) && world->now.last < INDEX_MAX - 100;
              i++) {
             step(world);
         }
-        fake_disk_end(world->fake, (enum fake_end)chance(world, 2));
+        simulated_disk_end(world->fake, (enum simulated_ending)chance(world, 2));
         stop(world);
     }
-    fake_disk_free(world->fake);
+    simulated_disk_free(world->fake);
     return world;
 }
 

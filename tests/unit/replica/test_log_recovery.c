@@ -22,12 +22,12 @@ static size_t fill_segments(struct fixture *fixture, uint64_t segment_bytes)
         log_test_append(fixture, index, 1, index == 5 ? 2500 : 61);
         if (index % 3 == 0) {
             log_flush(fixture->log);
-            fake_disk_run_all(fixture->fake);
+            simulated_disk_run_all(fixture->fake);
         }
     }
     log_test_append(fixture, 10, 1, 1500);
     log_flush(fixture->log);
-    fake_disk_run_all(fixture->fake);
+    simulated_disk_run_all(fixture->fake);
     assert_int_equal(fixture->durable, 10);
     log_test_close(fixture);
     return 64 + 8 * (48 + 64) + (48 + 2504);
@@ -44,17 +44,17 @@ static void rot_in_any_byte_of_what_was_acknowledged_is_refused(void **state)
     struct fixture fixture;
     size_t size, used = fill(&fixture), used_2 = 64 + 48 + 1504;
     for (size_t at = 0; at < used; at++) {
-        struct fake_disk *copy = fake_disk_copy(fixture.fake);
-        fake_disk_bytes(copy, SEGMENT_1_NAME, &size)[at] ^= (uint8_t)(1U << (at % 8));
+        struct simulated_disk *copy = simulated_disk_clone(fixture.fake);
+        simulated_disk_bytes(copy, SEGMENT_1_NAME, &size)[at] ^= (uint8_t)(1U << (at % 8));
         log_test_refused(copy, &fixture, SEGMENT_1_NAME);
     }
     for (size_t at = 0; at < used_2; at++) {
-        struct fake_disk *copy = fake_disk_copy(fixture.fake);
-        fake_disk_bytes(copy, SEGMENT_2_NAME, &size)[at] ^= (uint8_t)(1U << (at % 8));
+        struct simulated_disk *copy = simulated_disk_clone(fixture.fake);
+        simulated_disk_bytes(copy, SEGMENT_2_NAME, &size)[at] ^= (uint8_t)(1U << (at % 8));
         log_test_refused(copy, &fixture,
                          "acknowledged"); /* A bad header shows as the end of the segment before. */
     }
-    fake_disk_free(fixture.fake);
+    simulated_disk_free(fixture.fake);
 }
 
 /* Without the watermark's help (as after a loss of power that took it back): later writes attest the earlier ones, in a
@@ -62,21 +62,21 @@ static void rot_in_any_byte_of_what_was_acknowledged_is_refused(void **state)
 static void refuse_rot_without_watermark(uint64_t segment_bytes)
 {
     struct fixture fixture;
-    struct fake_disk *fresh = fake_disk_create(1);
+    struct simulated_disk *fresh = simulated_disk_create_harsh(1);
     size_t size, used = fill_segments(&fixture, segment_bytes);
     struct fixture other = fixture;
     other.fake = fresh;
     assert_true(log_test_open(&other));
     log_test_close(&other);
-    const uint8_t *old = fake_disk_bytes(fresh, WATERMARK_NAME, &size);
-    memcpy(fake_disk_bytes(fixture.fake, WATERMARK_NAME, &size), old, size);
+    const uint8_t *old = simulated_disk_bytes(fresh, WATERMARK_NAME, &size);
+    memcpy(simulated_disk_bytes(fixture.fake, WATERMARK_NAME, &size), old, size);
     for (size_t at = 0; at < used; at += 3) {
-        struct fake_disk *copy = fake_disk_copy(fixture.fake);
-        fake_disk_bytes(copy, SEGMENT_1_NAME, &size)[at] ^= (uint8_t)(1U << (at % 8));
+        struct simulated_disk *copy = simulated_disk_clone(fixture.fake);
+        simulated_disk_bytes(copy, SEGMENT_1_NAME, &size)[at] ^= (uint8_t)(1U << (at % 8));
         log_test_refused(copy, &fixture, SEGMENT_1_NAME);
     }
-    fake_disk_free(fresh);
-    fake_disk_free(fixture.fake);
+    simulated_disk_free(fresh);
+    simulated_disk_free(fixture.fake);
 }
 
 static void rot_below_the_last_write_is_refused_whatever_the_watermark_says(void **state)
@@ -98,15 +98,16 @@ static void tear(unsigned torn)
     log_test_append(&fixture, 3, 1, 64);
     log_test_append(&fixture, 4, 1, 64);
     log_flush(fixture.log);
-    fake_disk_end_at(fixture.fake, fake_disk_calls(fixture.fake) + 1, FAKE_KILL);
-    fake_disk_run_all(fixture.fake);
+    simulated_disk_end_at(fixture.fake, simulated_disk_calls(fixture.fake) + 1, SIMULATED_KILL);
+    assert_true(simulated_disk_run_lane(fixture.fake, DISK_LANE_LOG)); /* the call is its write */
+    simulated_disk_run_all(fixture.fake);
     log_test_close(&fixture);
-    fake_disk_boot(fixture.fake);
-    fake_disk_bytes(fixture.fake, SEGMENT_1_NAME, &size)[64 + (1 + torn) * 112 + 60] ^= 1;
+    simulated_disk_boot(fixture.fake);
+    simulated_disk_bytes(fixture.fake, SEGMENT_1_NAME, &size)[64 + (1 + torn) * 112 + 60] ^= 1;
     assert_true(log_test_open(&fixture));
     assert_int_equal(log_last_index(fixture.log), 1 + torn);
     log_test_append_durably(&fixture, 2 + torn, 2, 64);
-    assert_true(log_test_restart(&fixture, FAKE_POWER));
+    assert_true(log_test_restart(&fixture, SIMULATED_POWER));
     assert_int_equal(log_last_index(fixture.log), 2 + torn);
     log_test_check_entry(&fixture, 2 + torn, 2, 64);
     log_test_tear_down(&fixture);
@@ -135,17 +136,18 @@ static bool opens_with_forged_record(uint32_t seed, uint32_t forgers_seed)
     log_append(fixture.log, &entry, 1);
     log_entry_unref(entry);
     log_flush(fixture.log);
-    fake_disk_end_at(fixture.fake, fake_disk_calls(fixture.fake) + 1, FAKE_KILL);
-    fake_disk_run_all(fixture.fake);
+    simulated_disk_end_at(fixture.fake, simulated_disk_calls(fixture.fake) + 1, SIMULATED_KILL);
+    assert_true(simulated_disk_run_lane(fixture.fake, DISK_LANE_LOG)); /* the call is its write */
+    simulated_disk_run_all(fixture.fake);
     log_test_close(&fixture);
-    fake_disk_boot(fixture.fake);
-    fake_disk_bytes(fixture.fake, SEGMENT_1_NAME, &size)[64 + 112] ^= 1; /* the checksum of entry 2's record */
+    simulated_disk_boot(fixture.fake);
+    simulated_disk_bytes(fixture.fake, SEGMENT_1_NAME, &size)[64 + 112] ^= 1; /* the checksum of entry 2's record */
     bool opened = log_test_open(&fixture);
     if (opened) {
         assert_int_equal(log_last_index(fixture.log), 1);
         log_test_close(&fixture);
     }
-    fake_disk_free(fixture.fake);
+    simulated_disk_free(fixture.fake);
     return opened;
 }
 
@@ -168,10 +170,10 @@ static void segments_go_only_when_a_newer_one_is_durable(void **state)
     log_flush(fixture.log);
     log_release(fixture.log, 2);
     log_remove_prefix(fixture.log, 2);
-    while (fake_disk_run(fixture.fake, DISK_LANE_SNAPSHOT)) {
+    while (simulated_disk_run_lane(fixture.fake, DISK_LANE_SNAPSHOT)) {
     }
     fixture.snapshot_index = 2;
-    assert_true(log_test_restart(&fixture, FAKE_POWER));
+    assert_true(log_test_restart(&fixture, SIMULATED_POWER));
     assert_true(log_last_index(fixture.log) >= 2);
     log_test_tear_down(&fixture);
 }
@@ -189,11 +191,11 @@ static void a_prefix_goes_only_as_far_as_the_log_on_disk_joins(void **state)
     log_flush(fixture.log);
     log_release(fixture.log, 1);
     log_remove_prefix(fixture.log, 1);
-    while (fake_disk_run(fixture.fake, DISK_LANE_SNAPSHOT)) {
+    while (simulated_disk_run_lane(fixture.fake, DISK_LANE_SNAPSHOT)) {
     }
-    fake_disk_end_at(fixture.fake, fake_disk_calls(fixture.fake) + 1, FAKE_POWER);
+    simulated_disk_end_at(fixture.fake, simulated_disk_calls(fixture.fake) + 1, SIMULATED_POWER);
     fixture.snapshot_index = 1;
-    assert_true(log_test_restart(&fixture, FAKE_POWER));
+    assert_true(log_test_restart(&fixture, SIMULATED_POWER));
     assert_true(log_first_index(fixture.log) <= 2);
     log_test_tear_down(&fixture);
 }
@@ -203,28 +205,28 @@ static void a_log_shorter_than_what_was_acknowledged_is_refused(void **state)
     (void)state;
     struct fixture fixture;
     size_t size, used = fill(&fixture);
-    struct fake_disk *copy = fake_disk_copy(fixture.fake);
-    uint8_t *bytes = fake_disk_bytes(copy, SEGMENT_2_NAME, &size);
+    struct simulated_disk *copy = simulated_disk_clone(fixture.fake);
+    uint8_t *bytes = simulated_disk_bytes(copy, SEGMENT_2_NAME, &size);
     memset(bytes + 64, 0, size - 64);
     log_test_refused(copy, &fixture, "the watermark says so");
 
-    copy = fake_disk_copy(fixture.fake);
-    bytes = fake_disk_bytes(copy, SEGMENT_1_NAME, &size);
+    copy = simulated_disk_clone(fixture.fake);
+    bytes = simulated_disk_bytes(copy, SEGMENT_1_NAME, &size);
     memset(bytes + used - 112, 0, 112);
     log_test_refused(copy, &fixture, SEGMENT_1_NAME);
 
-    copy = fake_disk_copy(fixture.fake);
-    assert_true(fake_disk_remove(copy, SEGMENT_2_NAME));
+    copy = simulated_disk_clone(fixture.fake);
+    assert_true(simulated_disk_remove(copy, SEGMENT_2_NAME));
     log_test_refused(copy, &fixture, "acknowledged");
 
-    copy = fake_disk_copy(fixture.fake);
-    assert_true(fake_disk_remove(copy, SEGMENT_1_NAME));
-    assert_true(fake_disk_remove(copy, SEGMENT_2_NAME));
-    log_test_refused(fake_disk_copy(copy), &fixture,
+    copy = simulated_disk_clone(fixture.fake);
+    assert_true(simulated_disk_remove(copy, SEGMENT_1_NAME));
+    assert_true(simulated_disk_remove(copy, SEGMENT_2_NAME));
+    log_test_refused(simulated_disk_clone(copy), &fixture,
                      "its header is damaged"); /* Of the third, which was only prepared. */
-    assert_true(fake_disk_remove(copy, SEGMENT_3_NAME));
+    assert_true(simulated_disk_remove(copy, SEGMENT_3_NAME));
     log_test_refused(copy, &fixture, "the log is gone");
-    fake_disk_free(fixture.fake);
+    simulated_disk_free(fixture.fake);
 }
 
 static void a_missing_or_damaged_watermark_is_refused(void **state)
@@ -233,18 +235,18 @@ static void a_missing_or_damaged_watermark_is_refused(void **state)
     struct fixture fixture;
     size_t size;
     fill(&fixture);
-    struct fake_disk *copy = fake_disk_copy(fixture.fake);
-    assert_true(fake_disk_remove(copy, WATERMARK_NAME));
+    struct simulated_disk *copy = simulated_disk_clone(fixture.fake);
+    assert_true(simulated_disk_remove(copy, WATERMARK_NAME));
     struct fixture again = fixture;
     again.fake = copy;
     assert_false(log_test_open(&again)); /* which puts nothing in its place: */
     log_test_refused(copy, &fixture, "log/watermark is missing");
-    copy = fake_disk_copy(fixture.fake);
-    uint8_t *bytes = fake_disk_bytes(copy, WATERMARK_NAME, &size);
+    copy = simulated_disk_clone(fixture.fake);
+    uint8_t *bytes = simulated_disk_bytes(copy, WATERMARK_NAME, &size);
     bytes[20] ^= 1;
     bytes[4096 + 30] ^= 1;
     log_test_refused(copy, &fixture, "log/watermark is damaged");
-    fake_disk_free(fixture.fake);
+    simulated_disk_free(fixture.fake);
 }
 
 static void a_snapshot_without_any_log_is_refused(void **state)
@@ -264,7 +266,7 @@ static void a_missing_middle_segment_is_refused(void **state)
         log_test_append_durably(&fixture, index, 1, 1000);
     }
     log_test_close(&fixture);
-    assert_true(fake_disk_remove(fixture.fake, SEGMENT_3_NAME));
+    assert_true(simulated_disk_remove(fixture.fake, SEGMENT_3_NAME));
     log_test_refused(fixture.fake, &fixture, SEGMENT_2_NAME);
 }
 
@@ -278,10 +280,10 @@ static void a_log_of_another_node_or_cluster_is_refused(void **state)
     fill(&fixture);
     struct fixture stranger = fixture;
     stranger.options.node_id = 4;
-    log_test_refused(fake_disk_copy(fixture.fake), &stranger, "another node or cluster");
+    log_test_refused(simulated_disk_clone(fixture.fake), &stranger, "another node or cluster");
     stranger = fixture;
     stranger.options.cluster_id = 8;
-    log_test_refused(fake_disk_copy(fixture.fake), &stranger, "another node or cluster");
+    log_test_refused(simulated_disk_clone(fixture.fake), &stranger, "another node or cluster");
 
     /* A segment that was copied from another node's directory. */
     struct fixture other = log_test_make();
@@ -289,10 +291,10 @@ static void a_log_of_another_node_or_cluster_is_refused(void **state)
     assert_true(log_test_open(&other));
     log_test_append_durably(&other, 1, 1, 10);
     log_test_close(&other);
-    const uint8_t *theirs = fake_disk_bytes(other.fake, SEGMENT_1_NAME, &size);
-    memcpy(fake_disk_bytes(fixture.fake, SEGMENT_1_NAME, &size), theirs, size);
+    const uint8_t *theirs = simulated_disk_bytes(other.fake, SEGMENT_1_NAME, &size);
+    memcpy(simulated_disk_bytes(fixture.fake, SEGMENT_1_NAME, &size), theirs, size);
     log_test_refused(fixture.fake, &fixture, "belongs to node 4 of cluster 9");
-    fake_disk_free(other.fake);
+    simulated_disk_free(other.fake);
 }
 
 static void a_segment_under_another_name_is_refused(void **state)
@@ -300,7 +302,7 @@ static void a_segment_under_another_name_is_refused(void **state)
     (void)state;
     struct fixture fixture;
     fill(&fixture);
-    struct disk *disk = fake_disk_seam(fixture.fake);
+    struct disk *disk = simulated_disk_seam(fixture.fake);
     assert_int_equal(disk->ops->rename(disk, SEGMENT_1_NAME, "log/00000000000000000000.seg"), 0);
     assert_int_equal(disk->ops->rename(disk, SEGMENT_2_NAME, SEGMENT_1_NAME), 0);
     log_test_refused(fixture.fake, &fixture, "it was renamed");
@@ -318,7 +320,7 @@ static void refused_when_forged(void (*forge)(struct log_segment_header *header,
     log_test_set_up(&fixture);
     log_test_append_durably(&fixture, 1, 1, 8);
     log_test_close(&fixture);
-    uint8_t *bytes = fake_disk_bytes(fixture.fake, SEGMENT_1_NAME, &size);
+    uint8_t *bytes = simulated_disk_bytes(fixture.fake, SEGMENT_1_NAME, &size);
     uint8_t data[8] = {0};
     assert_true(log_segment_header_decode(bytes, size, &header));
     assert_true(log_record_decode(bytes + LOG_SEGMENT_HEADER_BYTES, size - LOG_SEGMENT_HEADER_BYTES,
@@ -327,8 +329,8 @@ static void refused_when_forged(void (*forge)(struct log_segment_header *header,
     forge(&header, &record);
     log_segment_header_encode(&header, bytes);
     log_record_encode(&record, fixture.options.checksum_seed, bytes + LOG_SEGMENT_HEADER_BYTES);
-    log_test_refused(fake_disk_copy(fixture.fake), &fixture, SEGMENT_1_NAME);
-    fake_disk_free(fixture.fake);
+    log_test_refused(simulated_disk_clone(fixture.fake), &fixture, SEGMENT_1_NAME);
+    simulated_disk_free(fixture.fake);
 }
 
 static void entry_zero(struct log_segment_header *header, struct log_record *record)

@@ -10,13 +10,13 @@
 
 #include <cmocka.h>
 
-#include "fake_disk.h"
+#include "tests/support/simulated_disk.h"
 #include "node/storage/snapshots.h"
 
 enum { BODY_BYTES = 700 * 1000, CLUSTER = 9 };
 
 struct fixture {
-    struct fake_disk *fake;
+    struct simulated_disk *fake;
     struct snapshots *snapshots;
     char message[512];
     unsigned failures, dones;
@@ -27,33 +27,33 @@ struct fixture {
 static void open_store(struct fixture *fixture)
 {
     fixture->snapshots =
-        snapshots_open(fake_disk_seam(fixture->fake), CLUSTER, fixture->message, sizeof fixture->message);
+        snapshots_open(simulated_disk_seam(fixture->fake), CLUSTER, fixture->message, sizeof fixture->message);
 }
 
 static void set_up(struct fixture *fixture)
 {
     memset(fixture, 0, sizeof *fixture);
-    fixture->fake = fake_disk_create(1);
+    fixture->fake = simulated_disk_create_harsh(1);
     open_store(fixture);
     assert_non_null(fixture->snapshots);
 }
 
 static void tear_down(struct fixture *fixture)
 {
-    fake_disk_run_all(fixture->fake);
+    simulated_disk_run_all(fixture->fake);
     if (fixture->snapshots != NULL) {
         assert_true(snapshots_idle(fixture->snapshots));
     }
     snapshots_close(fixture->snapshots);
-    fake_disk_free(fixture->fake);
+    simulated_disk_free(fixture->fake);
 }
 
-static void restart(struct fixture *fixture, enum fake_end end)
+static void restart(struct fixture *fixture, enum simulated_ending end)
 {
-    fake_disk_end(fixture->fake, end);
-    fake_disk_run_all(fixture->fake);
+    simulated_disk_end(fixture->fake, end);
+    simulated_disk_run_all(fixture->fake);
     snapshots_close(fixture->snapshots);
-    fake_disk_boot(fixture->fake);
+    simulated_disk_boot(fixture->fake);
     open_store(fixture);
 }
 
@@ -68,7 +68,7 @@ static void on_failed(void *ctx, int error, const char *message)
 static void on_done(void *ctx, bool ok)
 {
     struct fixture *fixture = ctx;
-    if (!fake_disk_is_off(fixture->fake)) {
+    if (!simulated_disk_is_off(fixture->fake)) {
         fixture->dones++;
         fixture->ok = ok;
     }
@@ -107,13 +107,13 @@ static void write_body(struct fixture *fixture, uint64_t index, size_t bytes)
     struct snapshot_writer *writer = begin(fixture, index);
     for (size_t at = 0; at < bytes; at += 90000) {
         add(writer, index, at, at + 90000 < bytes ? at + 90000 : bytes);
-        (void)fake_disk_run_any(fixture->fake);
+        (void)simulated_disk_run_any(fixture->fake);
     }
     snapshot_writer_finish(writer, NULL, on_done, fixture);
-    fake_disk_run_all(fixture->fake);
+    simulated_disk_run_all(fixture->fake);
     if (fixture->failures > 0 && fixture->dones == 0) {
         snapshot_writer_abandon(writer);
-        fake_disk_run_all(fixture->fake);
+        simulated_disk_run_all(fixture->fake);
     }
 }
 
@@ -173,11 +173,11 @@ static void a_snapshot_is_the_newest_when_it_is_done_and_after_a_restart(void **
     assert_null(snapshot_reader_begin(fixture.snapshots));
     write_one(&fixture, 50, BODY_BYTES);
     assert_newest(&fixture, 50, BODY_BYTES);
-    restart(&fixture, FAKE_POWER);
+    restart(&fixture, SIMULATED_POWER);
     assert_newest(&fixture, 50, BODY_BYTES);
     write_one(&fixture, 60, 0);
     assert_newest(&fixture, 60, 0);
-    restart(&fixture, FAKE_POWER);
+    restart(&fixture, SIMULATED_POWER);
     assert_newest(&fixture, 60, 0);
     tear_down(&fixture);
 }
@@ -189,10 +189,10 @@ static void two_are_kept(void **state)
     set_up(&fixture);
     for (uint64_t index = 10; index <= 50; index += 10) {
         write_one(&fixture, index, 1000);
-        assert_true(fake_disk_files(fixture.fake, "snapshot") <= 2);
+        assert_true(simulated_disk_files(fixture.fake, "snapshot") <= 2);
     }
-    assert_int_equal(fake_disk_files(fixture.fake, "snapshot"), 2);
-    restart(&fixture, FAKE_POWER);
+    assert_int_equal(simulated_disk_files(fixture.fake, "snapshot"), 2);
+    restart(&fixture, SIMULATED_POWER);
     assert_newest(&fixture, 50, 1000);
     tear_down(&fixture);
 }
@@ -206,12 +206,12 @@ static void an_abandoned_one_leaves_nothing(void **state)
         struct snapshot_writer *writer = begin(&fixture, 70);
         add(writer, 70, 0, 600000);
         for (unsigned i = 0; i < run; i++) {
-            (void)fake_disk_run_any(fixture.fake);
+            (void)simulated_disk_run_any(fixture.fake);
         }
         snapshot_writer_abandon(writer);
         write_one(&fixture, 70, 1000); /* At once, and of the same name. */
         assert_newest(&fixture, 70, 1000);
-        assert_int_equal(fake_disk_files(fixture.fake, "snapshot"), 1);
+        assert_int_equal(simulated_disk_files(fixture.fake, "snapshot"), 1);
         assert_int_equal(fixture.failures, 0);
         tear_down(&fixture);
     }
@@ -228,16 +228,16 @@ static void one_with_another_digest_than_promised_is_dropped(void **state)
     struct snapshot_writer *writer = begin(&fixture, 60);
     add(writer, 50, 0, 1000);
     snapshot_writer_finish(writer, digest, on_done, &fixture);
-    fake_disk_run_all(fixture.fake);
+    simulated_disk_run_all(fixture.fake);
     assert_true(fixture.ok);
     writer = begin(&fixture, 70);
     add(writer, 70, 0, 1000);
     snapshot_writer_finish(writer, digest, on_done, &fixture);
-    fake_disk_run_all(fixture.fake);
+    simulated_disk_run_all(fixture.fake);
     assert_int_equal(fixture.dones, 3);
     assert_false(fixture.ok);
     assert_int_equal(snapshots_newest(fixture.snapshots)->index, 60);
-    assert_int_equal(fake_disk_files(fixture.fake, "snapshot"), 2);
+    assert_int_equal(simulated_disk_files(fixture.fake, "snapshot"), 2);
     tear_down(&fixture);
 }
 
@@ -249,7 +249,7 @@ static void the_backlog_drains_without_further_bytes(void **state)
     struct snapshot_writer *writer = begin(&fixture, 50);
     add(writer, 50, 0, 1000);
     assert_int_equal(snapshot_writer_backlog(writer), 1000);
-    fake_disk_run_all(fixture.fake);
+    simulated_disk_run_all(fixture.fake);
     assert_int_equal(snapshot_writer_backlog(writer), 0);
     snapshot_writer_abandon(writer);
     tear_down(&fixture);
@@ -261,17 +261,17 @@ static void a_crash_at_any_moment_leaves_the_old_or_the_new_one(void **state)
     struct fixture fixture;
     set_up(&fixture);
     write_one(&fixture, 30, 1000);
-    unsigned before = fake_disk_calls(fixture.fake);
+    unsigned before = simulated_disk_calls(fixture.fake);
     write_one(&fixture, 50, BODY_BYTES);
-    unsigned calls = fake_disk_calls(fixture.fake) - before;
+    unsigned calls = simulated_disk_calls(fixture.fake) - before;
     tear_down(&fixture);
     assert_true(calls > 8);
     for (unsigned run = 0; run < calls * 8; run++) {
         set_up(&fixture);
         write_one(&fixture, 20, 1000);
         write_one(&fixture, 30, 1000);
-        enum fake_end end = run % 2 == 0 ? FAKE_POWER : FAKE_KILL;
-        fake_disk_end_at(fixture.fake, fake_disk_calls(fixture.fake) + 1 + run / 8, end);
+        enum simulated_ending end = run % 2 == 0 ? SIMULATED_POWER : SIMULATED_KILL;
+        simulated_disk_end_at(fixture.fake, simulated_disk_calls(fixture.fake) + 1 + run / 8, end);
         write_body(&fixture, 50, BODY_BYTES);
         bool done = fixture.dones == 3;
         restart(&fixture, end);
@@ -280,7 +280,7 @@ static void a_crash_at_any_moment_leaves_the_old_or_the_new_one(void **state)
         uint64_t index = snapshots_newest(fixture.snapshots)->index;
         assert_true(index == 50 || (index == 30 && !done));
         assert_newest(&fixture, index, index == 50 ? BODY_BYTES : 1000);
-        restart(&fixture, FAKE_POWER); /* What was seen once stays. */
+        restart(&fixture, SIMULATED_POWER); /* What was seen once stays. */
         assert_newest(&fixture, index, index == 50 ? BODY_BYTES : 1000);
         write_one(&fixture, 60, 100);
         assert_newest(&fixture, 60, 100);
@@ -293,15 +293,15 @@ static void any_call_may_fail_and_is_told_once(void **state)
     (void)state;
     struct fixture fixture;
     set_up(&fixture);
-    unsigned before = fake_disk_calls(fixture.fake);
+    unsigned before = simulated_disk_calls(fixture.fake);
     write_one(&fixture, 30, BODY_BYTES);
-    unsigned calls = fake_disk_calls(fixture.fake) - before;
+    unsigned calls = simulated_disk_calls(fixture.fake) - before;
     tear_down(&fixture);
     for (unsigned call = 1; call <= calls; call++) {
         set_up(&fixture);
-        fake_disk_fail_at(fixture.fake, fake_disk_calls(fixture.fake) + call, call % 2 == 0 ? EIO : ENOSPC);
+        simulated_disk_fail_at(fixture.fake, simulated_disk_calls(fixture.fake) + call, call % 2 == 0 ? EIO : ENOSPC);
         write_body(&fixture, 30, BODY_BYTES);
-        assert_true(fake_disk_has_failed(fixture.fake));
+        assert_true(simulated_disk_has_failed(fixture.fake));
         assert_int_equal(fixture.failures, 1);
         assert_int_equal(fixture.dones, 0);
         assert_int_equal(fixture.error, call % 2 == 0 ? -EIO : -ENOSPC);
@@ -310,7 +310,7 @@ static void any_call_may_fail_and_is_told_once(void **state)
         fixture.failures = 0;
         write_one(&fixture, 40, BODY_BYTES);
         assert_newest(&fixture, 40, BODY_BYTES);
-        restart(&fixture, FAKE_POWER);
+        restart(&fixture, SIMULATED_POWER);
         assert_newest(&fixture, 40, BODY_BYTES);
         tear_down(&fixture);
     }
@@ -322,13 +322,13 @@ static void a_full_disk_is_told_and_the_store_goes_on(void **state)
     struct fixture fixture;
     set_up(&fixture);
     write_one(&fixture, 30, 1000);
-    fake_disk_limit(fixture.fake, fake_disk_used(fixture.fake) + 400 * 1000);
+    simulated_disk_limit(fixture.fake, simulated_disk_used(fixture.fake) + 400 * 1000);
     fixture.dones = 0;
     write_body(&fixture, 50, BODY_BYTES);
     assert_int_equal(fixture.failures, 1);
     assert_int_equal(fixture.error, -ENOSPC);
     assert_non_null(strstr(fixture.message, "disk full"));
-    assert_int_equal(fake_disk_files(fixture.fake, "snapshot"), 1); /* The part is gone: its space is free. */
+    assert_int_equal(simulated_disk_files(fixture.fake, "snapshot"), 1); /* The part is gone: its space is free. */
     assert_newest(&fixture, 30, 1000);
     fixture.failures = 0;
     write_one(&fixture, 60, 1000);
@@ -346,11 +346,11 @@ static void rot_in_any_byte_is_noticed_and_the_older_one_offered(void **state)
     set_up(&fixture);
     write_one(&fixture, 30, 500);
     write_one(&fixture, 40, 500);
-    assert_non_null(fake_disk_bytes(fixture.fake, newest, &size));
+    assert_non_null(simulated_disk_bytes(fixture.fake, newest, &size));
     assert_int_equal(size, 64 + 300 + 8 + 500 + 32);
     for (size_t at = 0; at < size; at++) {
-        struct fixture copy = {.fake = fake_disk_copy(fixture.fake)};
-        fake_disk_bytes(copy.fake, newest, &size)[at] ^= (uint8_t)(1U << (at % 8));
+        struct fixture copy = {.fake = simulated_disk_clone(fixture.fake)};
+        simulated_disk_bytes(copy.fake, newest, &size)[at] ^= (uint8_t)(1U << (at % 8));
         open_store(&copy);
         assert_non_null(copy.snapshots);
         assert_non_null(strstr(copy.message, newest));
@@ -358,12 +358,12 @@ static void rot_in_any_byte_is_noticed_and_the_older_one_offered(void **state)
         if (at % 100 == 0) { /* A newer one takes its place. */
             write_one(&copy, 50, 500);
             write_one(&copy, 60, 500);
-            assert_int_equal(fake_disk_files(copy.fake, "snapshot"), 2);
+            assert_int_equal(simulated_disk_files(copy.fake, "snapshot"), 2);
         }
         tear_down(&copy);
     }
-    assert_true(fake_disk_remove(fixture.fake, "snapshot/00000000000000000030-00000000000000000003.snap"));
-    fake_disk_bytes(fixture.fake, newest, &size)[400] ^= 1;
+    assert_true(simulated_disk_remove(fixture.fake, "snapshot/00000000000000000030-00000000000000000003.snap"));
+    simulated_disk_bytes(fixture.fake, newest, &size)[400] ^= 1;
     snapshots_close(fixture.snapshots);
     open_store(&fixture);
     assert_null(fixture.snapshots);
@@ -379,7 +379,7 @@ static void one_of_another_cluster_is_refused(void **state)
     write_one(&fixture, 30, 500);
     snapshots_close(fixture.snapshots);
     fixture.snapshots =
-        snapshots_open(fake_disk_seam(fixture.fake), CLUSTER + 1, fixture.message, sizeof fixture.message);
+        snapshots_open(simulated_disk_seam(fixture.fake), CLUSTER + 1, fixture.message, sizeof fixture.message);
     assert_null(fixture.snapshots);
     assert_non_null(strstr(fixture.message, "another cluster"));
     tear_down(&fixture);
@@ -431,17 +431,17 @@ static void a_reader_gets_all_bytes_and_keeps_its_file(void **state)
     struct reading reading = {.reader = snapshot_reader_begin(fixture.snapshots), .feeding = {.index = 30}};
     write_one(&fixture, 40, 1000);
     write_one(&fixture, 50, 1000);
-    assert_int_equal(fake_disk_files(fixture.fake, "snapshot"), 3);
+    assert_int_equal(simulated_disk_files(fixture.fake, "snapshot"), 3);
     assert_int_equal(snapshot_reader_info(reading.reader)->index, 30);
     assert_int_equal(snapshot_reader_info(reading.reader)->body_bytes, BODY_BYTES);
     snapshot_reader_next(reading.reader, on_chunk, &reading);
-    fake_disk_run_all(fixture.fake);
+    simulated_disk_run_all(fixture.fake);
     assert_true(reading.ended);
     assert_int_equal(reading.error, 0);
     assert_int_equal(reading.feeding.at, BODY_BYTES);
     snapshot_reader_end(reading.reader);
-    fake_disk_run_all(fixture.fake);
-    assert_int_equal(fake_disk_files(fixture.fake, "snapshot"), 2);
+    simulated_disk_run_all(fixture.fake);
+    assert_int_equal(simulated_disk_files(fixture.fake, "snapshot"), 2);
     tear_down(&fixture);
 }
 
@@ -454,7 +454,7 @@ static void a_reader_that_ended_is_not_called_back(void **state)
     struct reading reading = {.reader = snapshot_reader_begin(fixture.snapshots)};
     snapshot_reader_next(reading.reader, on_chunk, &reading);
     snapshot_reader_end(reading.reader);
-    fake_disk_run_all(fixture.fake);
+    simulated_disk_run_all(fixture.fake);
     assert_int_equal(reading.calls, 0);
     tear_down(&fixture);
 }
@@ -466,11 +466,11 @@ static void a_reader_reports_rot(void **state)
     size_t size;
     set_up(&fixture);
     write_one(&fixture, 30, BODY_BYTES);
-    fake_disk_bytes(fixture.fake, "snapshot/00000000000000000030-00000000000000000003.snap", &size)[600000] ^=
+    simulated_disk_bytes(fixture.fake, "snapshot/00000000000000000030-00000000000000000003.snap", &size)[600000] ^=
         4;
     struct reading reading = {.reader = snapshot_reader_begin(fixture.snapshots), .feeding = {.index = 30}};
     snapshot_reader_next(reading.reader, on_chunk, &reading);
-    fake_disk_run_all(fixture.fake);
+    simulated_disk_run_all(fixture.fake);
     assert_int_equal(reading.error, -EBADMSG);
     assert_true(reading.feeding.at < BODY_BYTES);
     snapshot_reader_end(reading.reader);
@@ -506,12 +506,12 @@ static void on_piece(void *ctx, const void *data, size_t size, int error)
 static struct copying copy_newest(struct fixture *fixture, const char *name)
 {
     struct copying copying = {.reader = snapshot_reader_begin_copy(fixture->snapshots)};
-    copying.bytes = fake_disk_bytes(fixture->fake, name, &copying.size);
+    copying.bytes = simulated_disk_bytes(fixture->fake, name, &copying.size);
     snapshot_reader_next(copying.reader, on_piece, &copying);
-    fake_disk_run_all(fixture->fake);
+    simulated_disk_run_all(fixture->fake);
     assert_true(copying.ended);
     snapshot_reader_end(copying.reader);
-    fake_disk_run_all(fixture->fake);
+    simulated_disk_run_all(fixture->fake);
     return copying;
 }
 
@@ -543,7 +543,7 @@ static void a_copy_of_damaged_bytes_is_never_complete(void **state)
         size_t size;
         set_up(&fixture);
         write_one(&fixture, 30, BODY_BYTES);
-        uint8_t *bytes = fake_disk_bytes(fixture.fake, name, &size);
+        uint8_t *bytes = simulated_disk_bytes(fixture.fake, name, &size);
         bytes[places[i] == 1 ? size - 1 : places[i]] ^= 4;
         struct copying copying = copy_newest(&fixture, name);
         assert_int_equal(copying.error, -EBADMSG);
