@@ -14,7 +14,7 @@
 #
 #   lockstep_test(<name> SOURCES <file>... [LINK <target>...] [LABELS <label>...] [TIMEOUT <seconds>] [ARGS <arg>...])
 #       A cmocka program <build>/tests/test_<name>, registered with ctest. The label is "unit" if none is given, the
-#       time limit 60 seconds.
+#       time limit 60 seconds. Every test can use tests/support/random.h.
 #
 #   lockstep_command_test(<name> COMMAND <command>... [LABELS <label>...] [TIMEOUT <seconds>])
 #       The same, label and time limit included, for any other program, such as a script or $<TARGET_FILE:lockstepd>.
@@ -224,7 +224,7 @@ function(lockstep_test name)
         set(ARG_LABELS unit)
     endif()
     set(target "test_${name}")
-    lockstep_program(${target} SOURCES ${ARG_SOURCES} LINK ${ARG_LINK} PkgConfig::cmocka)
+    lockstep_program(${target} SOURCES ${ARG_SOURCES} LINK ${ARG_LINK} lockstep_test_tools PkgConfig::cmocka)
     set_target_properties(${target} PROPERTIES RUNTIME_OUTPUT_DIRECTORY "${PROJECT_BINARY_DIR}/tests")
     add_test(NAME ${name} COMMAND ${target} ${ARG_ARGS})
     lockstep_test_properties(${name} "${ARG_TIMEOUT}" "${ARG_LABELS}")
@@ -250,6 +250,7 @@ function(lockstep_fuzzer name)
     cmake_parse_arguments(PARSE_ARGV 1 ARG "" "CORPUS" "SOURCES;LINK")
     lockstep_check_arguments(${name})
     set(target "fuzz_${name}")
+    list(APPEND ARG_LINK lockstep_test_tools)
     if(LOCKSTEP_FUZZ)
         lockstep_program(${target} SOURCES ${ARG_SOURCES} LINK ${ARG_LINK})
         target_link_options(${target} PRIVATE -fsanitize=fuzzer)

@@ -7,6 +7,7 @@
 #include <cmocka.h>
 
 #include "tests/bench/load/histogram.h"
+#include "tests/support/random.h"
 
 enum { VALUES_MAX = 20000 };
 
@@ -17,8 +18,7 @@ static uint64_t values[VALUES_MAX];
 
 static uint64_t draw(uint64_t *random)
 {
-    *random = *random * UINT64_C(6364136223846793005) + 1442695040888963407;
-    return *random >> 20;
+    return random_bits(random) >> 20;
 }
 
 static int compare(const void *left, const void *right)

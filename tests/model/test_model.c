@@ -10,6 +10,7 @@
 #include "common/assert.h"
 #include "raft_fsm/fsm.h"
 #include "tests/model/judge.h"
+#include "tests/support/random.h"
 
 enum {
     CLIENTS = 6,
@@ -35,13 +36,9 @@ struct world {
     unsigned authors[COMMANDS_MAX];
 };
 
-/* xorshift64*: Vigna, "An experimental exploration of Marsaglia's xorshift generators, scrambled", 2014. */
 static uint32_t draw(struct world *world, uint32_t below)
 {
-    world->random ^= world->random >> 12;
-    world->random ^= world->random << 25;
-    world->random ^= world->random >> 27;
-    return (uint32_t)((world->random * 0x2545F4914F6CDD1DULL) >> 33) % below;
+    return (uint32_t)simulated_random(&world->random, below);
 }
 
 static struct proto_bytes draw_key(struct world *world)
@@ -197,7 +194,7 @@ static const char *run_seed(uint64_t seed, unsigned entries, unsigned *ret_entry
     static struct world world;
     const char *bad = NULL;
     memset(&world, 0, sizeof world);
-    world.random = seed * 0x9E3779B97F4A7C15ULL + 1;
+    world.random = seed;
     world.fsm = fsm_create();
     world.judge = judge_create();
     fsm_effects_init(&world.effects);

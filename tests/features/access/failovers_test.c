@@ -3,15 +3,16 @@
 #include <stdlib.h>
 
 #include "tests/features/access/access_fixture.h"
+#include "tests/support/random.h"
 
 enum { USERS = 9, STEPS = 4000 };
 
 static const char *const names[] = {"uri:0", "uri:1", "uri:2"};
-static unsigned seed;
+static uint64_t seed;
 
 static unsigned below(unsigned count)
 {
-    return (unsigned)rand_r(&seed) % count;
+    return (unsigned)simulated_random(&seed, count);
 }
 
 static void change_rules(struct user *admin)

@@ -9,6 +9,7 @@
 
 #include "protocol/encode.h"
 #include "protocol/frame.h"
+#include "tests/support/random.h"
 #include "tests/unit/client/certain_world.h"
 
 struct certain_world w;
@@ -16,10 +17,7 @@ struct certain_world w;
 
 uint64_t any(uint64_t below)
 {
-    w.random ^= w.random << 13;
-    w.random ^= w.random >> 7;
-    w.random ^= w.random << 17;
-    return (w.random >> 11) % below;
+    return simulated_random(&w.random, below);
 }
 
 bool sometimes(uint64_t one_in)

@@ -247,7 +247,7 @@ static void begin(uint64_t seed, uint32_t drift_ppm)
 {
     static const char *const endpoints[] = {"n1:1", "n2:1", "n3:1"};
     memset(&w, 0, sizeof(w));
-    w.random = seed * 2654435769U + 88172645463325252U;
+    w.random = seed;
     w.restless = seed % 2 == 0;
     w.fsm = fsm_create();
     fsm_effects_init(&w.effects);

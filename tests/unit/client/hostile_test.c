@@ -7,16 +7,14 @@
 #include <cmocka.h>
 
 #include "protocol/frame.h"
+#include "tests/support/random.h"
 #include "tests/unit/client/world_fixture.h"
 
 static uint64_t seed;
 
 static uint64_t draw(uint64_t bound)
 {
-    seed ^= seed << 13;
-    seed ^= seed >> 7;
-    seed ^= seed << 17;
-    return seed % bound;
+    return simulated_random(&seed, bound);
 }
 
 static void begin_acquire(uint64_t wait_ms)

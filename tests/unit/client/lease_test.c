@@ -8,15 +8,13 @@
 
 #include "client/c/core/backoff.h"
 #include "client/c/core/lease.h"
+#include "tests/support/random.h"
 
 static uint64_t seed = 1;
 
 static uint64_t draw(uint64_t bound)
 {
-    seed ^= seed << 13;
-    seed ^= seed >> 7;
-    seed ^= seed << 17;
-    return seed % bound;
+    return simulated_random(&seed, bound);
 }
 
 static void a_deadline_counts_from_before_the_first_sending(void **state)

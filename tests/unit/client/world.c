@@ -11,6 +11,7 @@
 
 #include "protocol/encode.h"
 #include "protocol/frame.h"
+#include "tests/support/random.h"
 
 enum { CLUSTER_AHEAD_MS = 1000000 };
 
@@ -99,10 +100,7 @@ static void out_random(void *ctx, void *data, size_t size)
     struct world *world = ctx;
     uint8_t *bytes = data;
     for (size_t i = 0; i < size; i++) {
-        world->random ^= world->random << 13;
-        world->random ^= world->random >> 7;
-        world->random ^= world->random << 17;
-        bytes[i] = (uint8_t)(world->random >> 24);
+        bytes[i] = (uint8_t)random_bits(&world->random);
     }
 }
 
@@ -193,7 +191,7 @@ void world_init(struct world *world, const struct lsc_config *config)
 {
     memset(world, 0, sizeof(*world));
     world->now.ms = 50000;
-    world->random = 0x9e3779b97f4a7c15U;
+    world->random = 1;
     proto_buffer_init(&world->from_core, 64 * 1024 * 1024);
     struct lsc_config standard = world_config();
     struct lsc_output output = {

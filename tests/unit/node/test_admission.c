@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "test_core_harness.h"
+#include "tests/support/random.h"
 
 static struct harness *begin(unsigned per_connection, unsigned in_all, unsigned per_second)
 {
@@ -315,7 +316,7 @@ static void another_secret_on_the_same_connection_is_another_client(void **state
 
 /* ---- any bytes ---- */
 
-static size_t damaged_request(unsigned *seed, uint8_t *out, size_t size_max)
+static size_t damaged_request(uint64_t *seed, uint8_t *out, size_t size_max)
 {
     struct proto_request requests[] = {
         harness_open(1, 1, 60000),
@@ -328,21 +329,21 @@ static size_t damaged_request(unsigned *seed, uint8_t *out, size_t size_max)
     };
     struct proto_buffer body;
     proto_buffer_init(&body, size_max);
-    proto_encode_request(&body, PROTO_VERSION_MAX, &requests[(size_t)rand_r(seed) % (sizeof(requests) / sizeof(requests[0]))]);
+    proto_encode_request(&body, PROTO_VERSION_MAX, &requests[random_bits(seed) % (sizeof(requests) / sizeof(requests[0]))]);
     size_t size = body.size;
     memcpy(out, body.data, size);
     proto_buffer_done(&body);
-    for (int i = rand_r(seed) % 4; i > 0; i--) {
-        out[(size_t)rand_r(seed) % size] = (uint8_t)rand_r(seed);
+    for (uint64_t i = random_bits(seed) % 4; i > 0; i--) {
+        out[random_bits(seed) % size] = (uint8_t)random_bits(seed);
     }
-    return rand_r(seed) % 4 == 0 ? (size_t)rand_r(seed) % size : size;
+    return random_bits(seed) % 4 == 0 ? random_bits(seed) % size : size;
 }
 
-static size_t noise(unsigned *seed, uint8_t *out)
+static size_t noise(uint64_t *seed, uint8_t *out)
 {
-    size_t size = (size_t)rand_r(seed) % 300;
+    size_t size = random_bits(seed) % 300;
     for (size_t i = 0; i < size; i++) {
-        out[i] = (uint8_t)rand_r(seed);
+        out[i] = (uint8_t)random_bits(seed);
     }
     return size;
 }
@@ -352,7 +353,7 @@ static size_t noise(unsigned *seed, uint8_t *out)
 static void any_bytes_are_answered_or_the_connection_is_closed(void **state)
 {
     (void)state;
-    unsigned seed = harness_seed();
+    uint64_t seed = harness_seed();
     struct harness *h = begin(1000, 10000, 0);
     uint64_t c = 0;
     for (unsigned i = 0; i < 20000; i++) {

@@ -5,6 +5,7 @@
 
 #include "raft_fsm/entry.h"
 #include "test_core_harness.h"
+#include "tests/support/random.h"
 
 static struct local_time at(uint64_t ms)
 {
@@ -16,21 +17,21 @@ static struct local_time at(uint64_t ms)
 static void it_never_outruns_real_time_nor_goes_back(void **state)
 {
     (void)state;
-    unsigned seed = harness_seed();
+    uint64_t seed = harness_seed();
     struct cluster_clock clock;
     cluster_clock_init(&clock, 100);
-    uint64_t real_us = 5000 * 1000 + (uint64_t)(seed % 1000);
+    uint64_t real_us = 5000 * 1000 + seed % 1000;
     uint64_t start_us = real_us;
     cluster_clock_start(&clock, (struct cluster_time){700}, at(real_us / 1000));
     uint64_t before_ms = 700;
     for (int i = 0; i < 100000; i++) {
-        real_us += (uint64_t)(rand_r(&seed) % 3000);
+        real_us += simulated_random(&seed, 3000);
         uint64_t limit_ms =
-            rand_r(&seed) % 4 == 0 ? clock.time.ms + (uint64_t)(rand_r(&seed) % 3) : UINT64_MAX;
-        uint64_t received = (uint64_t)(rand_r(&seed) % 2);
+            simulated_random(&seed, 4) == 0 ? clock.time.ms + simulated_random(&seed, 3) : UINT64_MAX;
+        uint64_t received = simulated_random(&seed, 2);
         cluster_clock_advance(&clock, at(real_us / 1000), limit_ms, received, 0);
         bool before_limit = clock.time.ms < limit_ms;
-        real_us += (uint64_t)(rand_r(&seed) % 2000);
+        real_us += simulated_random(&seed, 2000);
         cluster_clock_count_look(&clock, at(real_us / 1000), limit_ms);
         assert_true(!before_limit || clock.time.ms < limit_ms);
         assert_true(clock.time.ms >= before_ms);

@@ -8,7 +8,8 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-#include "random.h"
+#include "tests/support/random.h"
+
 
 enum { DESCRIPTORS_MAX = 1024 };
 
@@ -114,7 +115,7 @@ static void garbage_ends_its_connection_and_no_other(void **state)
         unsigned closed = fixture->record.closed;
         int fd = client_open();
         for (size_t i = 0; i < sizeof(garbage); i++) {
-            garbage[i] = (uint8_t)random_next(&seed);
+            garbage[i] = (uint8_t)random_bits(&seed);
         }
         garbage[4] |= 0x80; /* a flag that does not exist, should the length happen to be one */
         client_send(fd, garbage, sizeof(garbage));

@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "test_core_harness.h"
+#include "tests/support/random.h"
 
 enum { STEPS = 30000, PLACES = 6, OPEN_MAX = 4096, SESSIONS = 3 };
 
@@ -15,7 +16,7 @@ struct asked {
 
 struct world {
     struct harness *h;
-    unsigned seed;
+    uint64_t seed;
     uint64_t places[PLACES]; /* connections in use; 0: none */
     uint64_t sessions[SESSIONS];
     struct asked asked[OPEN_MAX];
@@ -26,7 +27,7 @@ struct world {
 
 static unsigned chance(struct world *w, unsigned n)
 {
-    return (unsigned)rand_r(&w->seed) % n;
+    return (unsigned)simulated_random(&w->seed, n);
 }
 
 /* ---- the book of who asked what ---- */

@@ -10,7 +10,8 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-#include "random.h"
+#include "tests/support/random.h"
+
 
 static uint64_t seed;
 
@@ -124,7 +125,7 @@ static void garbage_does_not_disturb_other_clients(void **state)
         uint8_t garbage[256];
         int fd = socket_connect(daemon->listen);
         for (size_t i = 0; i < sizeof(garbage); i++) {
-            garbage[i] = (uint8_t)random_next(&seed);
+            garbage[i] = (uint8_t)random_bits(&seed);
         }
         if (round % 4 == 1) { /* a frame, but of nothing */
             memcpy(garbage, (const uint8_t[]){250, 0, 0, 0, 0}, 5);

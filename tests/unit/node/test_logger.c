@@ -14,7 +14,7 @@
 #include <unistd.h>
 
 #include "node/base/logger.h"
-#include "random.h"
+#include "tests/support/random.h"
 
 /* 2025-03-01T12:00:00.007Z */
 #define WALL_MS 1740830400007ULL
@@ -98,9 +98,9 @@ static void a_json_line_is_json_whatever_the_value(void **state)
     (void)state;
     for (unsigned round = 0; round < 2000; round++) {
         char value[40];
-        size_t size = (size_t)random_next(&seed) % (sizeof(value) - 1);
+        size_t size = (size_t)random_bits(&seed) % (sizeof(value) - 1);
         for (size_t i = 0; i < size; i++) {
-            value[i] = (char)(1 + random_next(&seed) % 255);
+            value[i] = (char)(1 + random_bits(&seed) % 255);
         }
         value[size] = '\0';
         json_error_t error;

@@ -1,5 +1,6 @@
 /* Random messages that are valid. */
 #include "arbitrary.h"
+#include "tests/support/random.h"
 
 struct arbitrary *arbitrary_create(uint64_t seed)
 {
@@ -9,13 +10,9 @@ struct arbitrary *arbitrary_create(uint64_t seed)
     return arbitrary;
 }
 
-/* SplitMix64. */
 uint64_t arbitrary_number(struct arbitrary *arbitrary)
 {
-    uint64_t mixed = arbitrary->state += UINT64_C(0x9E3779B97F4A7C15);
-    mixed = (mixed ^ mixed >> 30) * UINT64_C(0xBF58476D1CE4E5B9);
-    mixed = (mixed ^ mixed >> 27) * UINT64_C(0x94D049BB133111EB);
-    return mixed ^ mixed >> 31;
+    return random_bits(&arbitrary->state);
 }
 
 uint64_t arbitrary_below(struct arbitrary *arbitrary, uint64_t bound)

@@ -13,6 +13,7 @@
 
 #include "node/peers/link.h"
 #include "node/replica/wire.h"
+#include "tests/support/random.h"
 
 struct bytes {
     uint8_t *data;
@@ -23,10 +24,7 @@ static uint64_t random_state;
 
 static uint64_t random_below(uint64_t below)
 {
-    random_state ^= random_state << 13;
-    random_state ^= random_state >> 7;
-    random_state ^= random_state << 17;
-    return random_state % below;
+    return simulated_random(&random_state, below);
 }
 
 static struct bytes frame_bytes(const struct wire_frame *frame, const void *tail, size_t tail_size)
