@@ -48,6 +48,7 @@ struct stream_group *stream_group_create(uv_loop_t *loop, size_t read_bytes)
     if (group != NULL) {
         group->loop = loop;
         group->batch = NULL;
+        group->pending = NULL;
         group->read_bytes = read_bytes;
         proto_buffer_init(&group->encrypted, ENCRYPTED_BYTES_MAX);
     }
@@ -57,6 +58,7 @@ struct stream_group *stream_group_create(uv_loop_t *loop, size_t read_bytes)
 void stream_group_free(struct stream_group *group)
 {
     if (group != NULL) {
+        pending_table_free(group->pending);
         proto_buffer_done(&group->encrypted);
         free(group);
     }
@@ -108,6 +110,7 @@ void stream_close(struct stream *stream)
 {
     if (stream->state < STREAM_CLOSING) {
         stream_batch_settle(stream);
+        stream_end_pending(stream);
         move(stream, STREAM_CLOSING);
         uv_close((uv_handle_t *)&stream->tcp, on_closed);
     }
@@ -420,6 +423,7 @@ int stream_accept(struct stream *stream, uv_stream_t *listener)
     int error = uv_accept(listener, socket_of(stream));
     if (error == 0) {
         start(stream);
+        stream_pending_begin(stream);
     }
     return error;
 }

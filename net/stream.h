@@ -5,14 +5,16 @@
  *   any state --> `failed`                 any state --> stream_close() --> `closed`
  *
  * Invariants
- *  S1  Events run on the loop's thread, never within a call of this header except stream_poll().
- *      An event may call every function but that one.
+ *  S1  Events run on the loop's thread, never within a call of this header except stream_poll(),
+ *      stream_accept() and stream_group_evict(). An event may call every function but these.
  *  S2  After `failed` or stream_close(), the only event is `closed`. Every stream needs
  *      stream_close(), also if it has failed or never started.
  *  S3  An idle stream holds no buffer. The streams of a group share theirs.
  *  S4  While the worker has a handshake, the loop touches neither its session nor the job's
  *      buffers. The worker never touches a socket, so a slow client cannot block it.
- *  S5  A stream with STREAM_TLS never sends or delivers its owner's bytes without TLS. */
+ *  S5  A stream with STREAM_TLS never sends or delivers its owner's bytes without TLS.
+ *  S6  The pending streams of a group stay within its limit of memory, whatever their callers send.
+ *      The group evicts one to make room; pending.h says which. */
 #ifndef LOCKSTEP_NET_STREAM_H
 #define LOCKSTEP_NET_STREAM_H
 
@@ -32,6 +34,7 @@ enum stream_mode {
 
 /* Errors beside those of libuv. UV_EOF: the other side has closed the connection. */
 enum stream_error {
+    STREAM_ERROR_EVICTED = -5000,     /* S6 */
     STREAM_ERROR_MODE = -5001,        /* only one side uses TLS */
     STREAM_ERROR_CERTIFICATE = -5002, /* one side has rejected the other's certificate */
     STREAM_ERROR_TLS = -5003,         /* any other failure of TLS */
@@ -72,7 +75,7 @@ struct stream_security {
     enum stream_mode mode;
     struct tls_credentials *credentials;
     struct stream_worker *worker; /* of the same loop; NULL: handshakes run on the loop's thread */
-    bool urgent;                  /* its handshakes go before all others */
+    bool urgent;                  /* its handshakes go before most others */
     bool anonymous;               /* do not ask clients for a certificate; it is always optional */
 };
 
@@ -88,6 +91,13 @@ struct stream_group *stream_group_create(uv_loop_t *loop, size_t read_bytes);
 /* After `closed` of all its streams, or within the last one. NULL is fine. */
 void stream_group_free(struct stream_group *group);
 
+/* From now on, a stream that the group accepts is pending: its caller has shown no identity. It
+ * may fail with STREAM_ERROR_EVICTED until stream_end_pending(). @return false without memory. */
+bool stream_group_limit_pending(struct stream_group *group, size_t bytes_max);
+size_t stream_group_pending_count(const struct stream_group *group);
+/* Evict one, because the owner needs its place. There must be one. */
+void stream_group_evict(struct stream_group *group);
+
 /* ---- a stream; functions that return int give 0 or an error of libuv ---- */
 
 /* `security` is copied; NULL: plain. `events` must stay valid. @return NULL without memory. */
@@ -95,7 +105,11 @@ struct stream *stream_create(struct stream_group *group, const struct stream_sec
                              const struct stream_events *events, void *ctx);
 /* Take the connection that waits at `listener`, from its connection callback. */
 int stream_accept(struct stream *stream, uv_stream_t *listener);
-/* The same for a connected socket. The stream owns `fd`, also after an error. */
+/* Its caller has shown an identity. Does nothing if it is not pending. */
+void stream_end_pending(struct stream *stream);
+bool stream_is_pending(const struct stream *stream);
+/* As stream_accept(), for a connected socket, but never pending. The stream owns `fd`, also after
+ * an error. */
 int stream_adopt(struct stream *stream, int fd);
 /* TLS checks the server's certificate against the CA. The owner must check stream_names(). */
 int stream_connect(struct stream *stream, const struct sockaddr *address);

@@ -6,6 +6,9 @@
 #include "net/stream_internal.h"
 
 enum { RECORD_ALERT = 21, RECORD_HANDSHAKE = 22, RECORD_MARK_BYTES = 3 };
+/* Of input that a handshake holds. */
+enum { HELD_BYTES_MAX = STREAM_READ_BYTES_MIN };
+_Static_assert((int)HELD_BYTES_MAX >= (int)CLIENT_HELLO_BYTES_MAX, "it waits for a whole one");
 
 /* A record begins with its type and a version from 3.1 to 3.4. As the length of a client's first
  * frame, these bytes would mean more than 64 KiB. */
@@ -19,10 +22,11 @@ size_t stream_handshake_room(const struct stream *stream)
 {
     const struct stream_handshake *handshake = stream->handshake;
     if (handshake == NULL) {
-        return stream->group->read_bytes;
+        bool may_begin = stream->state == STREAM_OPENING && stream->security.mode != STREAM_PLAIN;
+        return may_begin ? HELD_BYTES_MAX : stream->group->read_bytes;
     }
     size_t held = handshake->busy_bytes + handshake->backlog.size;
-    return handshake->socket_error != 0 ? 0 : stream->group->read_bytes - held;
+    return handshake->socket_error != 0 ? 0 : HELD_BYTES_MAX - held;
 }
 
 bool stream_handshake_end(struct stream *stream)
@@ -68,6 +72,9 @@ static void finish_step(struct stream *stream)
     stream->handshake->steps++;
     int socket_error = stream_send_buffer(stream, &job->out);
     proto_buffer_done(&job->out);
+    if (job->in.size == 0) {
+        proto_buffer_done(&job->in);
+    }
     if (job->error != 0) {
         stream_fail(stream, job->error, tls_session_why(stream->session));
     } else if (socket_error != 0) {
@@ -92,6 +99,7 @@ static void begin_step(struct stream *stream)
         stream_fail_socket(stream, UV_ENOMEM);
         return;
     }
+    stream->handshake_bytes += handshake->backlog.size;
     proto_buffer_done(&handshake->backlog);
     if (security->worker == NULL) {
         job->error = tls_session_handshake(job->session, &job->in, &job->out);
@@ -102,6 +110,7 @@ static void begin_step(struct stream *stream)
     handshake->busy_bytes = job->in.size;
     job->queue = handshake->steps > 0 ? QUEUE_BEGUN : QUEUE_NEW;
     job->queue = security->urgent ? QUEUE_URGENT : job->queue;
+    job->queue = handshake->steps == 0 && stream_is_of_crowd(stream) ? QUEUE_CROWD : job->queue;
     stream_worker_submit(security->worker, job);
 }
 
@@ -128,9 +137,14 @@ static void process_backlog(struct stream *stream)
         return;
     }
     handshake->heard_tls |= backlog->size >= RECORD_MARK_BYTES;
-    if (handshake->heard_tls && stream->security.credentials == NULL) {
+    if (!handshake->heard_tls) {
+        return;
+    }
+    if (stream->security.credentials == NULL) {
         reject_tls(stream);
-    } else if (handshake->heard_tls) {
+    } else if (handshake->scan.fault != NULL) {
+        stream_fail(stream, STREAM_ERROR_TLS, handshake->scan.fault);
+    } else if (stream->connects || handshake->scan.is_complete) {
         begin_step(stream);
     }
 }
@@ -149,6 +163,7 @@ static void advance(struct stream *stream)
         stream_fail_socket(stream, stream->handshake->socket_error);
     }
     stream_update_reading(stream);
+    stream_pending_update(stream);
 }
 
 static struct stream_handshake *handshake_create(struct stream *stream)
@@ -156,9 +171,9 @@ static struct stream_handshake *handshake_create(struct stream *stream)
     struct stream_handshake *handshake = calloc(1, sizeof *handshake);
     if (handshake != NULL) {
         handshake->job.stream = stream;
-        proto_buffer_init(&handshake->job.in, stream->group->read_bytes);
+        proto_buffer_init(&handshake->job.in, HELD_BYTES_MAX);
         proto_buffer_init(&handshake->job.out, TLS_FILE_BYTES_MAX);
-        proto_buffer_init(&handshake->backlog, stream->group->read_bytes);
+        proto_buffer_init(&handshake->backlog, HELD_BYTES_MAX);
     }
     return handshake;
 }
@@ -179,6 +194,9 @@ void stream_handshake_feed(struct stream *stream, size_t size)
     } else if (size == 0) {
         begin_step(stream);
     } else {
+        if (!stream->connects) {
+            client_hello_scan(&stream->handshake->scan, stream_input(stream), size);
+        }
         advance(stream);
     }
 }

@@ -5,6 +5,8 @@
 #include <sys/queue.h>
 
 #include "common/assert.h"
+#include "net/client_hello.h"
+#include "net/pending.h"
 #include "net/stream_batch.h"
 #include "net/tls_session.h"
 
@@ -18,8 +20,9 @@ enum stream_state {
     STREAM_CLOSED, /* libuv has let go; waits for the worker */
 };
 
-/* The worker's queues, by priority. A begun handshake holds memory, so it ends before new ones. */
-enum stream_queue { QUEUE_URGENT, QUEUE_BEGUN, QUEUE_NEW, QUEUES_COUNT };
+/* The worker's queues, by priority. A begun handshake holds memory, so it ends before new ones.
+ * The last queue has the new ones of sources that have many. */
+enum stream_queue { QUEUE_URGENT, QUEUE_BEGUN, QUEUE_NEW, QUEUE_CROWD, QUEUES_COUNT };
 
 /* One step of a handshake. */
 struct stream_job {
@@ -41,12 +44,15 @@ struct stream_handshake {
     bool heard_tls;              /* the other side's first bytes were a TLS record */
     unsigned steps;              /* that are complete */
     int socket_error;            /* is reported when the bytes before it are processed */
+    struct client_hello_scan scan;
 };
 
 struct stream_group {
     uv_loop_t *loop;
     size_t read_bytes;
     struct stream_batch *batch;    /* or NULL */
+    struct pending_table *pending; /* or NULL */
+    size_t pending_bytes_max;
     struct proto_buffer encrypted; /* empty between calls */
     uint8_t buffer[];              /* STREAM_RECORD_BYTES, then read_bytes for the socket */
 };
@@ -63,6 +69,8 @@ struct stream {
     struct stream_security security;
     struct tls_session *session;        /* NULL: plain, or not known yet */
     struct stream_handshake *handshake; /* NULL once it is open */
+    size_t handshake_bytes;             /* of input that OpenSSL was given */
+    struct pending pending;
     size_t unsent;
     enum stream_state state;
     bool connects, paused, reading, ended;
@@ -109,6 +117,15 @@ size_t stream_handshake_room(const struct stream *stream);
 bool stream_handshake_end(struct stream *stream);
 /* The worker has returned the job. */
 void stream_handshake_resume(struct stream *stream);
+
+/* ---- stream_pending.c; the first two may evict any stream of the group ---- */
+
+/* It was accepted. */
+void stream_pending_begin(struct stream *stream);
+/* Its handshake has got bytes, or has made a step. */
+void stream_pending_update(struct stream *stream);
+/* Whether many pending streams of its source have needed the worker. */
+bool stream_is_of_crowd(const struct stream *stream);
 
 /* ---- stream_worker.c ---- */
 

@@ -14,6 +14,11 @@ enum {
     OVERLOAD_NS = 500 * 1000 * 1000,
     /* A wave is this many jobs without a quiet second between them. */
     WAVE_JOBS = 512,
+    /* The loop charges a job's memory when it gets the job back (stream S6). So the thread waits
+     * while this many are done. */
+    DONE_MAX = 64,
+    /* Every fourth job ignores the priorities. A stranger can fill any queue. */
+    FAIR_EVERY = 4,
 };
 
 TAILQ_HEAD(job_list, stream_job);
@@ -27,6 +32,8 @@ struct stream_worker {
     pthread_cond_t wake_thread;
     struct job_list queues[QUEUES_COUNT];
     struct job_list done;
+    unsigned done_count;
+    unsigned taken; /* counts all around */
     bool stopping;
 };
 
@@ -40,11 +47,14 @@ static void dequeue(struct stream_worker *worker, struct stream_job *job)
  * front just before its timeout, and no handshake would complete. */
 static struct stream_job *next_job(struct stream_worker *worker)
 {
-    for (unsigned i = 0; i < QUEUES_COUNT; i++) {
-        struct stream_job *oldest = TAILQ_FIRST(&worker->queues[i]);
+    bool is_fair = worker->taken % FAIR_EVERY == FAIR_EVERY - 1;
+    unsigned first = is_fair ? worker->taken / FAIR_EVERY : 0;
+    for (unsigned i = 0; i < QUEUES_COUNT && worker->done_count < DONE_MAX; i++) {
+        unsigned queue = (first + i) % QUEUES_COUNT;
+        struct stream_job *oldest = TAILQ_FIRST(&worker->queues[queue]);
         if (oldest != NULL) {
-            bool overloaded = i == QUEUE_NEW && uv_hrtime() - oldest->queued_at_ns > OVERLOAD_NS;
-            return overloaded ? TAILQ_LAST(&worker->queues[i], job_list) : oldest;
+            bool overloaded = queue >= QUEUE_NEW && uv_hrtime() - oldest->queued_at_ns > OVERLOAD_NS;
+            return overloaded ? TAILQ_LAST(&worker->queues[queue], job_list) : oldest;
         }
     }
     return NULL;
@@ -68,11 +78,13 @@ static void *work(void *argument)
         struct stream_job *job = next_job(worker);
         if (job != NULL) {
             dequeue(worker, job);
+            worker->taken++;
             (void)pthread_mutex_unlock(&worker->mutex);
             job->error = tls_session_handshake(job->session, &job->in, &job->out);
             jobs++;
             (void)pthread_mutex_lock(&worker->mutex);
             TAILQ_INSERT_TAIL(&worker->done, job, entry);
+            worker->done_count++;
             (void)pthread_mutex_unlock(&worker->mutex);
             (void)eventfd_write(worker->wake_fd, 1);
             (void)pthread_mutex_lock(&worker->mutex);
@@ -95,8 +107,13 @@ static void return_jobs(struct stream_worker *worker)
 {
     (void)pthread_mutex_lock(&worker->mutex);
     struct stream_job *job = TAILQ_FIRST(&worker->done);
+    bool has_waited = worker->done_count == DONE_MAX;
     TAILQ_INIT(&worker->done);
+    worker->done_count = 0;
     (void)pthread_mutex_unlock(&worker->mutex);
+    if (has_waited) {
+        (void)pthread_cond_signal(&worker->wake_thread);
+    }
     while (job != NULL) {
         struct stream_job *next = TAILQ_NEXT(job, entry);
         stream_handshake_resume(job->stream);

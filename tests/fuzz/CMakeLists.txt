@@ -1,6 +1,7 @@
 # The fuzz targets: a file with LLVMFuzzerTestOneInput() each, and its corpus. README.md says what each is about.
 lockstep_fuzzer(message SOURCES message.c LINK lockstep_protocol CORPUS corpus/message)
 lockstep_fuzzer(certificate SOURCES certificate.c LINK lockstep_protocol lockstep_stream PkgConfig::crypto CORPUS corpus/certificate)
+lockstep_fuzzer(handshake SOURCES handshake.c LINK lockstep_protocol lockstep_stream CORPUS corpus/handshake)
 lockstep_fuzzer(entry SOURCES entry.c choose.c LINK lockstep_fsm CORPUS corpus/entry)
 lockstep_fuzzer(http SOURCES http.c LINK lockstep_http CORPUS corpus/http)
 lockstep_fuzzer(rules SOURCES rules.c LINK lockstep_access lockstep_fsm CORPUS corpus/rules)
@@ -23,7 +24,7 @@ lockstep_fuzzer(storage SOURCES storage.c
 
 # All of them, for a build of nothing else.
 add_custom_target(fuzz_targets DEPENDS fuzz_certificate
-    fuzz_http fuzz_rules fuzz_relayed
+    fuzz_handshake fuzz_http fuzz_rules fuzz_relayed
     fuzz_message fuzz_entry fuzz_config fuzz_client fuzz_node fuzz_restore fuzz_wire fuzz_storage)
 
 # In a fuzz build: each target for a few seconds, from a copy of its corpus.

@@ -222,6 +222,24 @@ static void peers_go_before_waiting_clients(void **state)
     assert_ptr_equal(last_job, peer.server->stream->session);
 }
 
+/* Anybody can connect to the peer port. */
+static void urgent_handshakes_do_not_starve_a_client(void **state)
+{
+    enum { URGENT = 20 };
+    (void)state;
+    server.urgent = true;
+    for (unsigned i = 0; i < URGENT; i++) {
+        (void)connect_and_queue();
+    }
+    server.urgent = false;
+    const struct tls_session *waiting = connect_and_queue().server->stream->session;
+    for (unsigned done = 1; last_job != waiting; done++) {
+        assert_true(done < URGENT);
+        (void)sem_post(&permits);
+        RUN_UNTIL(jobs > done)
+    }
+}
+
 static void under_overload_the_newest_client_goes_first(void **state)
 {
     (void)state;
@@ -308,6 +326,7 @@ int main(void)
         TEST(a_forged_record_ends_only_its_connection),
         TEST(no_error_passes_between_the_program_and_a_stream),
         TEST(peers_go_before_waiting_clients),
+        TEST(urgent_handshakes_do_not_starve_a_client),
         TEST(under_overload_the_newest_client_goes_first),
         TEST(a_client_may_leave_while_the_worker_has_it),
         TEST(bytes_and_the_end_may_follow_the_handshake_at_once),
