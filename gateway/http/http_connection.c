@@ -9,11 +9,14 @@
  *  C1  Each direction holds at most one read. The next read waits until it is passed on.
  *  C2  Whenever the client has to act, a deadline runs. Single bytes do not extend it.
  *  C3  At most connections_max are open, and as many are closing. A new connection replaces the one
- *      that has made no progress for the longest time, so idle clients cannot lock out a probe.
+ *      that net/pending.h chooses, so other clients cannot lock out a probe.
  *  C4  A closing connection discards its input for a moment. Closing with unread input would reset
- *      the connection, and the client would lose the last response. */
+ *      the connection, and the client would lose the last response.
+ *  C5  A connection whose client does not read holds the most memory. At most an eighth of
+ *      connections_max are stalled like this. */
 #include <errno.h>
 #include <inttypes.h>
+#include <netinet/tcp.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <unistd.h>
@@ -36,6 +39,7 @@ struct http_connection {
     TAILQ_ENTRY(http_connection) link;
     struct http_server *server;
     enum state state;
+    struct pending pending; /* C3 */
     unsigned references; /* the stream, the two handles, and libmicrohttpd */
     struct stream *stream;
     uv_timer_t deadline;
@@ -77,9 +81,24 @@ static struct http_connections *group_of(const struct http_connection *connectio
     return connection->state == CLOSING ? &connection->server->closing : &connection->server->open;
 }
 
+static void update_pending(struct http_connection *connection)
+{
+    static const enum pending_stage stages[] = {
+        [READING] = PENDING_SILENT, [ANSWERING] = PENDING_ANSWERED, [IDLE] = PENDING_OPEN};
+    struct pending_table *sources = connection->server->sources;
+    if (connection->state >= CLOSING) {
+        pending_remove(sources, &connection->pending);
+    } else if (connection->pending.owner != NULL) {
+        /* Its weight in the table is 1 while it is stalled (C5). */
+        pending_update(sources, &connection->pending, stages[connection->state],
+                       stream_unsent(connection->stream) > 0);
+    }
+}
+
 static void enter(struct http_connection *connection, enum state state)
 {
     connection->state = state;
+    update_pending(connection);
     connection->unanswered = state == READING;
     if (state != CLOSED) {
         struct http_connections *group = group_of(connection);
@@ -205,6 +224,18 @@ static void copy_input(struct http_connection *connection)
     }
 }
 
+/* C5 */
+static void limit_stalled(const struct http_server *server)
+{
+    if (pending_total(server->sources, PENDING_BYTES) > server->limits.connections_max / 8 + 1) {
+        const struct pending *oldest = pending_victim(server->sources, PENDING_BYTES);
+        while (oldest->bytes == 0) {
+            oldest = TAILQ_NEXT(oldest, link);
+        }
+        drop(oldest->owner);
+    }
+}
+
 static void copy_output(struct http_connection *connection)
 {
     char output[OUTPUT_BYTES];
@@ -225,6 +256,8 @@ static void copy_output(struct http_connection *connection)
     } else {
         connection->unanswered = false;
         restart_deadline(connection);
+        update_pending(connection);
+        limit_stalled(connection->server);
     }
 }
 
@@ -319,6 +352,7 @@ static void on_drained(void *ctx)
 {
     struct http_connection *connection = ctx;
     restart_deadline(connection);
+    update_pending(connection);
     if (connection->state < CLOSING) {
         watch(connection);
     }
@@ -431,13 +465,20 @@ static struct http_connection *create(struct http_server *server)
 static void make_room(struct http_server *server)
 {
     char detail[96];
-    struct http_connection *oldest = TAILQ_FIRST(&server->open.list);
+    struct http_connection *oldest = pending_victim(server->sources, PENDING_COUNT)->owner;
+    if (waits_for_resource(oldest)) {
+        oldest = TAILQ_FIRST(&server->open.list);
+    }
     while (waits_for_resource(oldest)) {
         oldest = TAILQ_NEXT(oldest, link);
     }
     (void)snprintf(detail, sizeof(detail), "the server has reached its limit of %u connections",
                    server->limits.connections_max);
-    finish(oldest, HTTP_UNAVAILABLE, detail);
+    if (stream_unsent(oldest->stream) > 0) {
+        drop(oldest); /* C5 */
+    } else {
+        finish(oldest, HTTP_UNAVAILABLE, detail);
+    }
 }
 
 static bool open_pair(struct http_connection *connection)
@@ -453,6 +494,9 @@ static bool open_pair(struct http_connection *connection)
     for (size_t i = 0; i < sizeof(sockets) / sizeof(sockets[0]); i++) {
         (void)setsockopt(sockets[i], SOL_SOCKET, SO_SNDBUF, &(int){OUTPUT_BYTES / 2}, sizeof(int));
     }
+    /* It would also keep them for minutes after the connection is closed. */
+    (void)setsockopt(stream_socket(connection->stream), IPPROTO_TCP, TCP_USER_TIMEOUT,
+                     &(int){(int)server->limits.client_timeout_ms}, sizeof(int));
     int error = uv_poll_init(server->loop, &connection->pair, pair[0]);
     LOCKSTEP_ASSERT(error == 0);
     connection->pair.data = connection;
@@ -472,6 +516,11 @@ static void start(struct http_connection *connection, int error)
         drop(connection);
         return;
     }
+    struct sockaddr_storage address = {0};
+    socklen_t size = sizeof(address);
+    /* It fails if the client has gone already. */
+    (void)getpeername(stream_socket(connection->stream), (struct sockaddr *)&address, &size);
+    pending_add(server->sources, &connection->pending, connection, &address);
     if (server->open.count > server->limits.connections_max) {
         make_room(server);
     }

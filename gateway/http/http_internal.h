@@ -7,6 +7,8 @@
 
 #include "gateway/http/http_request.h"
 #include "gateway/http/http_server.h"
+#include "net/acceptor.h"
+#include "net/pending.h"
 
 struct http_connection;
 
@@ -23,7 +25,8 @@ struct http_server {
     struct MHD_Daemon *daemon;
     uv_poll_t daemon_events;
     uv_idle_t daemon_work;
-    uv_tcp_t listener;
+    struct acceptor listener;
+    struct pending_table *sources; /* of the open connections */
     struct http_connections open;
     struct http_connections closing;
 };

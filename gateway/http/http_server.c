@@ -63,7 +63,8 @@ struct http_server *http_server_create(uv_loop_t *loop, const struct http_limits
     TAILQ_INIT(&server->open.list);
     TAILQ_INIT(&server->closing.list);
     server->streams = stream_group_create(loop, STREAM_READ_BYTES_MIN);
-    server->daemon = server->streams != NULL ? start_daemon(server) : NULL;
+    server->sources = pending_table_create(uv_hrtime());
+    server->daemon = server->streams != NULL && server->sources != NULL ? start_daemon(server) : NULL;
     if (server->daemon == NULL) {
         http_server_free(server);
         return NULL;
@@ -72,26 +73,30 @@ struct http_server *http_server_create(uv_loop_t *loop, const struct http_limits
     int error = uv_poll_init(loop, &server->daemon_events, epoll);
     error |= uv_poll_start(&server->daemon_events, UV_READABLE, on_daemon_events);
     error |= uv_idle_init(loop, &server->daemon_work);
-    error |= uv_tcp_init(loop, &server->listener);
     LOCKSTEP_ASSERT(error == 0);
     server->daemon_events.data = server;
     server->daemon_work.data = server;
-    server->listener.data = server;
+    acceptor_init(&server->listener, loop, server);
     return server;
 }
 
 int http_server_listen(struct http_server *server, int fd)
 {
-    int error = uv_tcp_open(&server->listener, fd);
+    /* A connection is read and answered before newer ones displace it (http_connection C3). */
+    unsigned per_turn = server->limits.connections_max / 16 + 1;
+    /* Connections inherit it. By default, the kernel keeps megabytes of pipelined requests. */
+    (void)setsockopt(fd, SOL_SOCKET, SO_RCVBUF, &(int){HTTP_BODY_BYTES_MAX}, sizeof(int));
+    int error = uv_tcp_open(&server->listener.tcp, fd);
     return error != 0 ? error
-                      : uv_listen((uv_stream_t *)&server->listener, BACKLOG, http_connection_accept);
+                      : acceptor_listen(&server->listener, BACKLOG, per_turn, http_connection_accept);
 }
 
 void http_server_close(struct http_server *server)
 {
     http_connections_close(server);
     http_server_run(server); /* MHD_stop_daemon() aborts if a request is still suspended */
-    uv_close((uv_handle_t *)&server->listener, NULL);
+    uv_close((uv_handle_t *)&server->listener.tcp, NULL);
+    uv_close((uv_handle_t *)&server->listener.polled, NULL);
     uv_close((uv_handle_t *)&server->daemon_events, NULL);
     uv_close((uv_handle_t *)&server->daemon_work, NULL);
     MHD_stop_daemon(server->daemon);
@@ -100,5 +105,6 @@ void http_server_close(struct http_server *server)
 void http_server_free(struct http_server *server)
 {
     stream_group_free(server->streams);
+    pending_table_free(server->sources);
     free(server);
 }
