@@ -27,6 +27,9 @@
 enum {
     /* Files beside client connections: the log, snapshots, other nodes, the loop's own. */
     OTHER_FILES = 256,
+    /* With tls = require: for connections without an identity. One share is the peer port's. */
+    PENDING_FILES = 1280,
+    PENDING_SHARES = 5,
     DRAIN_TIMEOUT_MS = 2000,
     /* How long handles may take to close at the end. */
     ENDING_MS = 2000,
@@ -81,6 +84,19 @@ static unsigned connections_room(struct node *node)
                  LOGGER_NUMBER("wanted", node->config->connections_max),
                  LOGGER_TEXT("why", "the limit of open files (ulimit -n, LimitNOFILE) is too low"));
     return room;
+}
+
+/* After connections_room(): raise the limit further, as far as allowed. @return by how much. */
+static unsigned pending_room(const struct node *node)
+{
+    rlim_t used = (rlim_t)core_connections_with_spare(node->connections_max) + OTHER_FILES;
+    struct rlimit limit;
+    if (node->config->tls != CONFIG_TLS_REQUIRE || getrlimit(RLIMIT_NOFILE, &limit) != 0 || limit.rlim_max <= used) {
+        return 0;
+    }
+    rlim_t room = limit.rlim_max - used < PENDING_FILES ? limit.rlim_max - used : PENDING_FILES;
+    limit.rlim_cur = limit.rlim_cur > used + room ? limit.rlim_cur : used + room;
+    return setrlimit(RLIMIT_NOFILE, &limit) == 0 ? (unsigned)room : 0;
 }
 
 /* It can not be started from the data: because of the data, or because the disk did not do what it was asked, which may pass. */
@@ -165,12 +181,15 @@ static enum node_exit clients_open(struct node *node)
     address.port = listener_port(node->listener);
     address_format(&address, node->client_address, sizeof(node->client_address));
     node->connections_max = connections_room(node);
+    node->pending_files = pending_room(node);
+    unsigned count_max = core_connections_with_spare(node->connections_max) + node->pending_files -
+                         node->pending_files / PENDING_SHARES;
     node->batch = stream_batch_create(&node->uv);
     LOCKSTEP_ASSERT(node->batch != NULL);
     const struct connections_options options = {
         .batch = node->batch,
-        .count_max = core_connections_with_spare(node->connections_max),
-        .spare_count = core_connections_with_spare(node->connections_max) - node->connections_max,
+        .count_max = count_max,
+        .spare_count = count_max - node->connections_max,
         .request_bytes_max = PROTO_REQUEST_BODY_BYTES_MAX,
         .queue_bytes_max = config->queue_bytes,
         .queue_total_bytes_max = config->queue_total_bytes,
@@ -245,6 +264,7 @@ static enum node_exit link_open(struct node *node)
         .queue_bytes_max = config->peer_queue_bytes,
         .connect_timeout_ms = (unsigned)config->peer_connect_timeout,
         .user_timeout_ms = (unsigned)config->peer_tcp_timeout,
+        .pending_extra = node->pending_files / PENDING_SHARES,
         .security = certificates_security(node->certificates),
     };
     node->link = peer_link_open(&node->uv, &options, &callbacks, node->message, sizeof(node->message));

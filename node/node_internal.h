@@ -40,6 +40,7 @@ struct node {
     struct stream_batch *batch; /* of the connections */
     int ring_error;             /* of node_rings_probe() */
     unsigned connections_max; /* the setting, or what the limit of open files allows */
+    unsigned pending_files;   /* further ones, for connections without an identity */
     struct core *core;
     struct link *link;
     struct replica *replica; /* NULL before replica_open() returned: its callbacks may come earlier */

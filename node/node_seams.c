@@ -224,6 +224,12 @@ static void to_audit(void *ctx, const char *event, const struct logger_field *fi
     audit_file_event(node->audit, event, fields, count);
 }
 
+static void on_identified(void *ctx, uint64_t connection)
+{
+    struct node *node = ctx;
+    connections_identified(node->connections, connection);
+}
+
 struct core_output node_core_output(struct node *node)
 {
     return (struct core_output){.ctx = node,
@@ -231,6 +237,7 @@ struct core_output node_core_output(struct node *node)
                                 .is_slow = is_slow,
                                 .read_on = to_read_on,
                                 .close = to_close,
+                                .identified = on_identified,
                                 .log = to_log,
                                 .audit = to_audit,
                                 .now_us = node_now_us,

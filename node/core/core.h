@@ -65,6 +65,8 @@ struct core_output {
     uint64_t (*now_us)(void *ctx);
     /* Before a scrape: set the metrics that only the shell knows. */
     void (*measure)(void *ctx, struct metrics *metrics);
+    /* With tls_required: the connection has shown an identity. May be NULL. */
+    void (*identified)(void *ctx, uint64_t connection);
 };
 
 /* What the core needs to relay clients (relay.h): streams of frames between two nodes. The shell numbers them from 1, and

@@ -107,7 +107,8 @@ void core_connection_opened(struct core *core, struct local_time now, uint64_t i
     core_table_insert(&connections->table, &connection->node, core_table_hash(&connections->table, id, 0));
     link_last(connections, connection);
     connection->arrival = ++connections->arrivals;
-    connection->spare = connections->placed_count >= core->options.connections_max;
+    connection->stranger = core->options.tls_required;
+    connection->spare = connection->stranger || connections->placed_count >= core->options.connections_max;
     connections->placed_count += !connection->spare;
 }
 
@@ -116,7 +117,7 @@ void core_connection_monitors(struct core *core, uint64_t connection)
     struct core_connection *found = core_connection_find(core, connection);
     LOCKSTEP_ASSERT(found != NULL && !found->caller.monitors);
     core->connections.placed_count -= !found->spare;
-    found->spare = false;
+    found->spare = found->stranger = false;
     found->caller.monitors = true;
 }
 
@@ -260,7 +261,7 @@ void core_connections_expire(struct core *core)
                           LOGGER_FIELDS(LOGGER_NUMBER("connection", connection->id),
                                         LOGGER_TEXT("peer", connection->name)));
         }
-        core_connection_end(core, connection, connection->greeted ? "no request on a spare connection" : "no hello in time");
+        core_connection_end(core, connection, connection->greeted ? "no identity, or no request on a spare connection" : "no hello in time");
         connection = core->connections.ungreeted_first;
     }
 }

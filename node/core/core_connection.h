@@ -41,6 +41,8 @@ struct core_connection {
     uint64_t number;  /* from its hello; 0: none */
     uint64_t arrival; /* counts up with each connection */
     bool spare;       /* admission_spare.c has not decided yet; it stays `awaited` */
+    bool stranger;    /* it is spare because it has shown no identity */
+    unsigned stranger_frames; /* received since its hello */
     uint64_t new_session_id; /* pairing.h */
     struct relay_channel channel;
     char name[CORE_CONNECTION_NAME_BYTES];

@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "node/core/admission/admission.h"
 #include "node/core/core_state.h"
 #include "node/core/formation.h"
 #include "node/core/replies.h"
@@ -104,6 +105,7 @@ void greeting_receive(struct core *core, struct core_connection *connection, str
     }
     core_connection_welcome(core, connection, version, hello.connection_number);
     caller_take_password(&connection->caller, hello.password);
+    admission_identify(core, connection);
     greeting_answer(core, connection, version, PROTO_STATUS_OK, "");
     char agent[PROTO_OWNER_BYTES_MAX + 1];
     core_log(core, LOGGER_DEBUG, "hello",

@@ -336,7 +336,8 @@ void peer_link_close(struct link *seam, void (*closed)(void *ctx), void *ctx)
         next_in = in->next;
         peer_in_close(in);
     }
-    uv_close((uv_handle_t *)&link->listener, link_handle_closed);
+    uv_close((uv_handle_t *)&link->listener.tcp, link_handle_closed);
+    uv_close((uv_handle_t *)&link->listener.polled, link_handle_closed);
     uv_close((uv_handle_t *)&link->prepare, link_handle_closed);
     uv_close((uv_handle_t *)&link->idle, link_handle_closed);
 }
@@ -354,7 +355,7 @@ static int bind_to(struct peer_link *link, const char *host, const char *port)
     if (rv != 0) {
         return rv;
     }
-    rv = uv_tcp_bind(&link->listener, request.addrinfo->ai_addr, 0);
+    rv = uv_tcp_bind(&link->listener.tcp, request.addrinfo->ai_addr, 0);
     uv_freeaddrinfo(request.addrinfo);
     return rv;
 }
@@ -369,10 +370,11 @@ static int listen_at(struct peer_link *link, const char *address)
     }
     int rv = bind_to(link, host, port);
     if (rv == 0) {
-        rv = uv_listen((uv_stream_t *)&link->listener, 128, peer_in_accept);
+        /* P7: a stream is read before newer ones displace it. */
+        rv = acceptor_listen(&link->listener, PEER_BACKLOG, PEER_PENDING_MIN / 4, peer_in_accept);
     }
     if (rv == 0) {
-        rv = uv_tcp_getsockname(&link->listener, (struct sockaddr *)&bound, &size);
+        rv = uv_tcp_getsockname(&link->listener.tcp, (struct sockaddr *)&bound, &size);
     }
     if (rv == 0) {
         link->port = ntohs(bound.ss_family == AF_INET6 ? ((struct sockaddr_in6 *)&bound)->sin6_port
@@ -390,6 +392,8 @@ static struct peer_link *link_create(uv_loop_t *loop, const struct peer_options 
     link->loop = loop;
     link->streams = stream_group_create(loop, PEER_READ_BYTES);
     LOCKSTEP_ASSERT(link->streams != NULL);
+    bool limited = stream_group_limit_pending(link->streams, PEER_PENDING_BYTES_MAX);
+    LOCKSTEP_ASSERT(limited);
     link->options = *options;
     link->options.listen_address = NULL;
     link->callbacks = *callbacks;
@@ -410,14 +414,13 @@ struct link *peer_link_open(uv_loop_t *loop, const struct peer_options *options,
                             char *message, size_t message_size)
 {
     struct peer_link *link = link_create(loop, options, callbacks);
-    int rv = uv_tcp_init(loop, &link->listener);
-    LOCKSTEP_ASSERT(rv == 0);
-    rv = uv_prepare_init(loop, &link->prepare);
+    acceptor_init(&link->listener, loop, link);
+    int rv = uv_prepare_init(loop, &link->prepare);
     LOCKSTEP_ASSERT(rv == 0);
     rv = uv_idle_init(loop, &link->idle);
     LOCKSTEP_ASSERT(rv == 0);
-    link->handles = 3;
-    link->listener.data = link->prepare.data = link->idle.data = link;
+    link->handles = 4;
+    link->prepare.data = link->idle.data = link;
     rv = listen_at(link, options->listen_address);
     if (rv != 0) {
         (void)snprintf(message, message_size, "cannot listen for peers at %s: %s", options->listen_address,

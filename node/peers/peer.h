@@ -15,12 +15,16 @@
 #include "node/base/local_time.h"
 #include "net/stream.h"
 
+/* Of the accepted streams that have not shown yet that a member has opened them. */
+enum { PEER_PENDING_MIN = 64, PEER_PENDING_BYTES_MAX = 16 * 1024 * 1024 };
+
 struct peer_options {
     uint64_t cluster_id, node_id;
     const char *listen_address;   /* host:port; port 0 picks one (tests) */
     size_t queue_bytes_max;       /* per peer; default 64 MiB */
     unsigned connect_timeout_ms;  /* default 1000 */
     unsigned user_timeout_ms;     /* TCP_USER_TIMEOUT; default 1500 */
+    unsigned pending_extra;       /* descriptors for pending streams beyond PEER_PENDING_MIN */
     const struct stream_security *security; /* read for each new stream; NULL: TLS is off */
 };
 

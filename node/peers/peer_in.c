@@ -22,7 +22,6 @@ static void in_closed(void *ctx)
             break;
         }
     }
-    link->ins_count--;
     peer_relay_ended(in);
     proto_buffer_done(&in->rest);
     free(in);
@@ -40,6 +39,7 @@ void peer_in_close(struct peer_in *in)
         return;
     }
     in->closing = true;
+    in->owner->ins_count--;
     stream_close(in->stream);
     uv_close((uv_handle_t *)&in->timer, in_timer_closed);
     struct peer_out *out = peer_out_find(in->owner, in->peer_id);
@@ -142,6 +142,7 @@ static void close_others(const struct peer_in *in, bool taken_too)
 /* P1, P4: what may still come on an older stream must not mix with what comes on this one. */
 static void first_was_taken(struct peer_in *in)
 {
+    stream_end_pending(in->stream); /* P7 */
     in->taken = true;
     close_others(in, true);
 }
@@ -180,6 +181,9 @@ static bool in_hello(struct peer_in *in, const uint8_t *data)
         return false;
     }
     in->greeted = true;
+    if (peer_out_find(in->owner, hello.node_id) != NULL) {
+        stream_end_pending(in->stream); /* P7 */
+    }
     if (hello.relays) {
         peer_relay_accepted(in, hello.node_id);
     } else {
@@ -300,6 +304,9 @@ static void in_failed(void *ctx, int error, const char *why)
         /* Nodes with tls = accept try TLS first, so a wrong mode is normal during a switch. */
         peer_log_seldom(in->owner, error == STREAM_ERROR_MODE ? LOGGER_INFO : LOGGER_WARNING, 0,
                         error == STREAM_ERROR_CERTIFICATE ? "certificate rejected" : "no TLS connection", detail);
+    } else if (error == STREAM_ERROR_EVICTED) {
+        stream_address(in->stream, address);
+        peer_log_seldom(in->owner, LOGGER_WARNING, 0, "closed: too many connections have shown no identity", address);
     }
     peer_in_close(in);
 }
@@ -333,9 +340,12 @@ void peer_in_accept(uv_stream_t *listener, int status)
         peer_log_seldom(link, LOGGER_WARNING, 0, "cannot accept a connection", uv_strerror(status));
         return;
     }
+    if (stream_group_pending_count(link->streams) >= PEER_PENDING_MIN + link->options.pending_extra) { /* P7 */
+        stream_group_evict(link->streams);
+    }
     struct peer_in *in = peer_in_create(link, STREAM_EITHER);
     int rv = stream_accept(in->stream, listener);
-    if (rv != 0 || link->closing || link->ins_count > PEER_IN_MAX) {
+    if (rv != 0 || link->closing || link->ins_count - stream_group_pending_count(link->streams) >= PEER_IN_MAX) {
         peer_log_seldom(link, LOGGER_WARNING, 0, "rejected an incoming connection",
                         rv != 0 ? uv_strerror(rv) : "too many");
         peer_in_close(in);

@@ -30,7 +30,9 @@
  *      (the introduction, replica_formation.c), and the peer's own stream goes on.
  *  P5  With TLS, each side's certificate names this cluster and the node id of its hello. For a notice, any node id will do.
  *  P6  If TLS is required, no frame is sent or delivered without it. If it is only accepted, the connecting side tries TLS
- *      first. One plain attempt follows if the other side does not speak TLS, but never after a rejected certificate. */
+ *      first. One plain attempt follows if the other side does not speak TLS, but never after a rejected certificate.
+ *  P7  An accepted stream is pending (stream S6) until its hello names a listed peer, or a frame of it is taken. Pending streams
+ *      have their own limits, and a new one displaces an older one. So strangers cannot keep a member out. */
 #ifndef LOCKSTEP_NODE_PEERS_PEER_INTERNAL_H
 #define LOCKSTEP_NODE_PEERS_PEER_INTERNAL_H
 
@@ -38,6 +40,7 @@
 
 #include "common/assert.h"
 #include "common/buffer.h"
+#include "net/acceptor.h"
 #include "node/peers/peer_relay.h"
 
 enum {
@@ -45,7 +48,8 @@ enum {
     PEER_LENGTH_BYTES = 4,
     PEER_NOTICE_BYTES_MAX = PEER_LENGTH_BYTES + LINK_NOTICE_BYTES_MAX,
     PEER_ADDRESS_BYTES_MAX = LINK_ADDRESS_BYTES_MAX,
-    PEER_IN_MAX = 64,           /* accepted streams, those without a hello included */
+    PEER_IN_MAX = 64,           /* accepted streams that are not pending (P7) */
+    PEER_BACKLOG = 1024,
     PEER_RETRY_MS_MIN = 50,
     PEER_RETRY_MS_MAX = 500,
     PEER_AGAIN_MS = 4,          /* the first retry after a stream that was up; then twice as long each time, */
@@ -154,15 +158,15 @@ struct peer_link {
     struct peer_relay_callbacks relay_callbacks;
     uint64_t last_relay;
     struct stream_group *streams;
-    uv_tcp_t listener;
+    struct acceptor listener;
     uv_prepare_t prepare;
     uv_idle_t idle;   /* active while frames wait: what is queued after our prepare must not sleep through the poll */
-    unsigned handles; /* listener, prepare and idle; and what peer_notice.c has */
+    unsigned handles; /* the listener's two, prepare and idle; and what peer_notice.c has */
     uint16_t port;
     bool closing;
     struct peer_out *outs;
     struct peer_in *ins;
-    unsigned ins_count;
+    unsigned ins_count; /* of those that are not closing */
     struct peer_notices *notices; /* NULL: none */
     uint8_t answer[LINK_NOTICE_BYTES_MAX];
     size_t answer_size; /* 0: none */

@@ -82,7 +82,8 @@
     X(client_heartbeat, "client-heartbeat", "clients", DURATION, "1s", 100, CONFIG_MINUTE,                          \
       "A client that waits for a reply sends a ping when it has received nothing for this long.")                   \
     X(hello_timeout, "hello-timeout", "clients", DURATION, "5s", 100, CONFIG_MINUTE,                                \
-      "The node closes a new connection that does not send its hello message within this time.")                    \
+      "The node closes a new connection that does not send its hello message within this time. With "               \
+      "tls = require, it must also show an identity.")                                                              \
     X(idle_timeout, "idle-timeout", "clients", DURATION, "60s", 1000, 24 * CONFIG_HOUR,                             \
       "The node closes a connection that sends nothing for this long. Idle clients ping every 20s, so with less "   \
       "than 30s they reconnect again and again. At least three times client-heartbeat.")                            \

@@ -26,6 +26,10 @@ struct connections *connections_create(uv_loop_t *loop, const struct connections
     all->streams = stream_group_create(loop, READ_BYTES);
     LOCKSTEP_ASSERT(all->streams != NULL);
     stream_group_set_batch(all->streams, options->batch);
+    if (options->security != NULL && options->security->credentials != NULL) {
+        bool limited = stream_group_limit_pending(all->streams, CONNECTIONS_PENDING_BYTES_MAX);
+        LOCKSTEP_ASSERT(limited);
+    }
     all->options = *options;
     all->handler = *handler;
     all->logger = logger;
@@ -201,7 +205,43 @@ void connections_read_on(struct connections *all, uint64_t number)
     }
 }
 
+void connections_identified(struct connections *all, uint64_t number)
+{
+    struct connection *connection = find(all, number);
+    if (connection != NULL) {
+        stream_end_pending(connection->stream);
+    }
+}
+
 /* ---- accepting ---- */
+
+static void connection_reap(struct connection *connection);
+
+static bool requires_tls(const struct connections *all)
+{
+    return all->options.security != NULL && all->options.security->mode == STREAM_TLS;
+}
+
+static bool is_full(const struct connections *all)
+{
+    return all->open - all->own_open >= all->options.count_max;
+}
+
+/* N8. Closing cannot wait for the end of the turn: the new connection needs the descriptor. */
+static void make_room(struct connections *all)
+{
+    while (requires_tls(all) && (is_full(all) || all->free_count == 0)) {
+        /* Rejected connections are pending too, but they have only a slot to give. */
+        unsigned rejected = all->options.count_max + REFUSALS_MAX - all->free_count - all->open;
+        if (!TAILQ_EMPTY(&all->doomed)) {
+            connection_reap(TAILQ_FIRST(&all->doomed));
+        } else if (stream_group_pending_count(all->streams) > (all->free_count > 0 ? rejected : 0)) {
+            stream_group_evict(all->streams);
+        } else {
+            break;
+        }
+    }
+}
 
 static void options_set(struct connection *connection)
 {
@@ -272,7 +312,10 @@ static void on_opened(void *ctx)
     struct connection *connection = ctx;
     struct connections *all = connection->all;
     const char *names = stream_names(connection->stream);
-    bool needs_tls = all->options.security != NULL && all->options.security->mode == STREAM_TLS && !connection->own;
+    bool needs_tls = requires_tls(all) && !connection->own;
+    if (!needs_tls) {
+        stream_end_pending(connection->stream); /* N8 */
+    }
     all->tls_handshakes += names != NULL;
     if (connection->out.size > 0) {
         connection_mark_dirty(connection);
@@ -296,7 +339,8 @@ static void on_failed(void *ctx, int error, const char *why)
     if (stream_error_is_tls(error)) {
         tls_failure_log(connection, why);
     }
-    connection_doom(connection, LOGGER_DEBUG, error == UV_EOF ? "the client closed it" : why);
+    connection_doom(connection, error == STREAM_ERROR_EVICTED ? LOGGER_WARNING : LOGGER_DEBUG,
+                    error == UV_EOF ? "the client closed it" : why);
     all->handler.has_read(all->handler.ctx, 0);
 }
 
@@ -304,11 +348,6 @@ static void on_closed(void *ctx)
 {
     struct connection *connection = ctx;
     struct connections *all = connection->all;
-    unsigned slot = (unsigned)(connection->number & ((1U << SLOT_BITS) - 1));
-    if (connection->number != 0) {
-        all->slots[slot] = NULL;
-        all->free_slots[all->free_count++] = slot;
-    }
     all->handles--;
     all->queued_bytes -= connection_queued(connection);
     proto_buffer_done(&connection->in);
@@ -323,6 +362,14 @@ static void slot_take(struct connection *connection)
     uint32_t slot = all->free_slots[--all->free_count];
     connection->number = (all->next_serial++ << SLOT_BITS) | slot;
     all->slots[slot] = connection;
+}
+
+static void slot_give_back(const struct connection *connection)
+{
+    struct connections *all = connection->all;
+    unsigned slot = (unsigned)(connection->number & ((1U << SLOT_BITS) - 1));
+    all->slots[slot] = NULL;
+    all->free_slots[all->free_count++] = slot;
 }
 
 static struct connection *connection_create(struct connections *all, const struct stream_security *security)
@@ -360,6 +407,7 @@ void connections_accept(struct connections *all, uv_stream_t *listener)
 {
     struct stream_security security = all->options.security != NULL ? *all->options.security : (struct stream_security){0};
     security.mode = STREAM_EITHER; /* a client of the wrong kind gets an answer that it can read */
+    make_room(all);
     struct connection *connection = connection_create(all, &security);
     if (stream_accept(connection->stream, listener) != 0) {
         stream_close(connection->stream);
@@ -374,7 +422,7 @@ void connections_accept(struct connections *all, uv_stream_t *listener)
     all->accepted++;
     slot_take(connection);
     options_set(connection);
-    if (all->open - all->own_open >= all->options.count_max) {
+    if (is_full(all)) {
         refusal_log(all, connection);
         refuse_overloaded(connection);
     } else {
@@ -448,6 +496,7 @@ static void connection_reap(struct connection *connection)
     all->open -= announced;
     all->own_open -= connection->own;
     all->tls_open -= connection->secured;
+    slot_give_back(connection);
     stream_close(connection->stream);
     if (announced) {
         all->handler.closed(all->handler.ctx, number);

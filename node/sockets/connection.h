@@ -12,6 +12,8 @@
  *  N6  One turn writes to at most CONNECTIONS_WRITTEN_MAX connections and closes at most CONNECTIONS_CLOSED_MAX, so that others
  *      do not wait while thousands get answers or disconnect. The next turn continues, oldest first.
  *  N7  If TLS is required, the handler gets no frame of a plain connection from the network.
+ *  N8  With TLS, a new connection is pending (stream S6). If TLS is required, it stays so until connections_identified(), and a
+ *      newer connection may take its place. So callers without an identity cannot fill count_max.
  *
  * One thread, the loop's. Callbacks of libuv only gather; connections_write() and connections_reap() at the end of the turn write and
  * close. */
@@ -42,7 +44,9 @@ struct connections_options {
     struct stream_batch *batch;             /* may be NULL */
 };
 
-enum { CONNECTIONS_MAX = 1125000, CONNECTIONS_CLOSED_MAX = 256, CONNECTIONS_WRITTEN_MAX = 256 };
+enum { CONNECTIONS_MAX = 1130000, CONNECTIONS_CLOSED_MAX = 256, CONNECTIONS_WRITTEN_MAX = 256 };
+
+enum { CONNECTIONS_PENDING_BYTES_MAX = 32 * 1024 * 1024 }; /* N8 */
 
 /* Who handles frames: the core, or a test. */
 struct connections_handler {
@@ -72,6 +76,9 @@ void connections_accept(struct connections *all, uv_stream_t *listener);
 /* Take over a socket of the node itself. It is plain, and count_max does not apply. The handler hears `opened` during this
  * call, despite N3. @return the connection's number, or 0 with `fd` closed. */
 uint64_t connections_adopt(struct connections *all, int fd, const char *name);
+
+/* N8: its caller has shown an identity. Unknown numbers are fine. */
+void connections_identified(struct connections *all, uint64_t connection);
 
 /* Queue a frame; copied. @return false if there is no such connection any more, or it is now closed because it does not
  * read what it is sent. */

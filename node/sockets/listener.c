@@ -5,12 +5,14 @@
 #include <stdlib.h>
 
 #include "common/assert.h"
+#include "net/acceptor.h"
 #include "node/base/address.h"
 
-enum { BACKLOG = 1024 };
+enum { BACKLOG = 1024, ACCEPTS_PER_TURN = 256 };
 
 struct listener {
-    uv_tcp_t tcp;
+    struct acceptor acceptor;
+    unsigned handles;
     struct connections *connections;
     struct logger *logger;
     struct logger_limit limit;
@@ -18,7 +20,10 @@ struct listener {
 
 static void on_closed(uv_handle_t *handle)
 {
-    free(handle->data);
+    struct listener *listener = handle->data;
+    if (--listener->handles == 0) {
+        free(listener);
+    }
 }
 
 /* libuv binds with SO_REUSEADDR, so that a restart needs not wait for old connections to be forgotten; an address in use
@@ -47,18 +52,17 @@ struct listener *listener_open(uv_loop_t *loop, const char *text, char *message,
     struct listener *listener = calloc(1, sizeof(*listener));
     LOCKSTEP_ASSERT(listener != NULL);
     listener->limit = (struct logger_limit){.window_ms = 10000, .burst = 3};
-    listener->tcp.data = listener;
-    int error = uv_tcp_init(loop, &listener->tcp);
-    LOCKSTEP_ASSERT(error == 0);
-    error = uv_tcp_bind(&listener->tcp, (const struct sockaddr *)&sockaddr, 0);
+    acceptor_init(&listener->acceptor, loop, listener);
+    listener->handles = 2;
+    int error = uv_tcp_bind(&listener->acceptor.tcp, (const struct sockaddr *)&sockaddr, 0);
     /* An address that is taken is reported here already: asking for the port makes libuv give out its delayed error. */
     struct sockaddr_storage bound;
     int size = sizeof(bound);
-    error = error != 0 ? error : uv_tcp_getsockname(&listener->tcp, (struct sockaddr *)&bound, &size);
+    error = error != 0 ? error : uv_tcp_getsockname(&listener->acceptor.tcp, (struct sockaddr *)&bound, &size);
     if (error != 0) {
         (void)snprintf(message, message_size, "cannot listen on %s: %s: %s", text, uv_strerror(error),
                        advice(error));
-        uv_close((uv_handle_t *)&listener->tcp, on_closed);
+        listener_close(listener);
         return NULL;
     }
     return listener;
@@ -68,7 +72,7 @@ uint16_t listener_port(const struct listener *listener)
 {
     struct sockaddr_storage bound;
     int size = sizeof(bound);
-    int error = uv_tcp_getsockname(&listener->tcp, (struct sockaddr *)&bound, &size);
+    int error = uv_tcp_getsockname(&listener->acceptor.tcp, (struct sockaddr *)&bound, &size);
     LOCKSTEP_ASSERT(error == 0);
     return ntohs(bound.ss_family == AF_INET6 ? ((const struct sockaddr_in6 *)&bound)->sin6_port
                                              : ((const struct sockaddr_in *)&bound)->sin_port);
@@ -91,7 +95,7 @@ bool listener_start(struct listener *listener, struct connections *connections, 
 {
     listener->connections = connections;
     listener->logger = logger;
-    int error = uv_listen((uv_stream_t *)&listener->tcp, BACKLOG, on_connection);
+    int error = acceptor_listen(&listener->acceptor, BACKLOG, ACCEPTS_PER_TURN, on_connection);
     if (error != 0) {
         (void)snprintf(message, message_size, "cannot listen for clients: %s: %s", uv_strerror(error),
                        advice(error));
@@ -103,6 +107,7 @@ bool listener_start(struct listener *listener, struct connections *connections, 
 void listener_close(struct listener *listener)
 {
     if (listener != NULL) {
-        uv_close((uv_handle_t *)&listener->tcp, on_closed);
+        uv_close((uv_handle_t *)&listener->acceptor.tcp, on_closed);
+        uv_close((uv_handle_t *)&listener->acceptor.polled, on_closed);
     }
 }

@@ -265,7 +265,7 @@ static void core_open(struct sim_node *node)
 {
     const struct core_replica replica = {node, to_propose, to_read, to_transfer, to_status, facts_common_unix_ms,
                                          levels_replace, NULL, NULL};
-    const struct core_output output = {node, to_send, is_slow, network_node_read_on, to_close, on_core_log, NULL, on_core_fatal, NULL, NULL};
+    const struct core_output output = {node, to_send, is_slow, network_node_read_on, to_close, on_core_log, NULL, on_core_fatal, NULL, NULL, NULL};
     struct core_options options = node->settings.core;
     options.cluster_id = SIM_CLUSTER_ID;
     options.node_id = node->place + 1;

@@ -42,6 +42,8 @@ void admission_refuse_frame(struct core *core, struct core_connection *connectio
 
 /* Whether only the leader answers it. */
 bool admission_needs_leader(const struct proto_request *message);
+/* After its hello: give a connection its place if it has an identity. */
+void admission_identify(struct core *core, struct core_connection *connection);
 /* Before all stages, for a spare connection. @return false if it has closed the connection. */
 bool admission_spare(struct core *core, struct core_connection *connection, struct proto_bytes body);
 

@@ -11,6 +11,8 @@ enum {
     /* Y4. A request has at least three bytes. */
     INBOX_BYTES_MAX = 3 * RELAY_WINDOW_BYTES + PROTO_RULES_REQUEST_BYTES_MAX,
     REJECTED_MAX = 1024, /* connections beyond the limit that wait for their rejection */
+    /* Connections without an identity. A follower's memory for them has room for fewer than 512. */
+    STRANGERS_MAX = PROTO_MEMBERS_MAX * 512,
 };
 
 static struct core_connection *find(struct core *core, uint64_t stream, uint64_t number)
@@ -38,7 +40,8 @@ static const char *judge(const struct core *core, const struct relay_client *cli
     if (!client->secured && core->options.tls_required) {
         return "the relayed client does not use TLS, and this node has tls = require";
     }
-    bool flood = core->relay.channels.count >= core_connections_with_spare(core->options.connections_max) + REJECTED_MAX;
+    unsigned unplaced_max = REJECTED_MAX + (core->options.tls_required ? STRANGERS_MAX : 0);
+    bool flood = core->relay.channels.count >= core_connections_with_spare(core->options.connections_max) + unplaced_max;
     return flood ? "connections-max is reached" : NULL;
 }
 

@@ -142,7 +142,7 @@ def peers(nodes):
 
 
 def limits(nodes):
-    nodes.launch(1, "require", connections_max=1, hello_timeout="1m")
+    nodes.launch(1, "accept", connections_max=1, hello_timeout="1m")
     with connect(nodes.endpoints), connect(nodes.endpoints) as second:
         check(b"connections-max" in second.recv(1000), "a full node did not tell a TLS client")
     nodes.launch(1, "require", hello_timeout="100ms")

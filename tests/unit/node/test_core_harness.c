@@ -199,7 +199,7 @@ struct harness *harness_create(const struct core_options *options)
     proto_buffer_init(&h->scratch, PROTO_FRAME_BODY_BYTES_MAX);
     struct core_replica replica = {h, fake_propose, fake_read, fake_transfer, fake_status, fake_unix_ms, fake_replace,
                                    fake_backup, fake_backup_end};
-    struct core_output output = {h, fake_send, fake_is_slow, fake_read_on, fake_close, fake_log, fake_audit, fake_fatal, NULL, NULL};
+    struct core_output output = {h, fake_send, fake_is_slow, fake_read_on, fake_close, fake_log, fake_audit, fake_fatal, NULL, NULL, NULL};
     h->core = core_create(&h->options, &replica, &output);
     return h;
 }

@@ -62,12 +62,40 @@ static void pings_keep_no_spare_connection(void **state)
     assert_true(harness_connection(h, client)->closed);
 }
 
+/* admission_spare E2. Its session is from the time before TLS. */
+static void a_stranger_gets_a_place_only_with_the_secret_of_a_session(void **state)
+{
+    struct nodes *nodes = *state;
+    struct harness *h = nodes->leader.h;
+    uint64_t session = harness_session(h, harness_connect(h), 1, TTL_MS);
+    const struct proto_request get = {.kind = PROTO_SESSION_GET, .id = 1, .body.session_get.session_id = session};
+    h->core->options.tls_required = true;
+    struct harness *places[] = {h, nodes->follower.h}; /* that follower takes everybody */
+    for (unsigned i = 0; i < 2; i++) {
+        uint64_t placed = h->core->connections.placed_count;
+        uint64_t holder = numbered_connect(places[i], 1, "");
+        uint64_t stranger = numbered_connect(places[i], 2, "");
+        send_request(places[i], holder, harness_renew(1, session, 1 + i));
+        send_request(places[i], stranger, get);
+        send_request(places[i], stranger, harness_renew(2, session, 3));
+        nodes_settle(nodes);
+        (void)harness_expect(places[i], holder, 1 + i, PROTO_STATUS_OK);
+        (void)harness_expect(places[i], stranger, 1, PROTO_STATUS_DENIED);
+        assert_int_equal(h->core->connections.placed_count, placed + 1);
+        harness_turn(h, h->options.hello_timeout_ms);
+        nodes_settle(nodes);
+        assert_true(harness_connection(places[i], stranger)->closed);
+        assert_false(harness_connection(places[i], holder)->closed);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         NODES_TEST(the_first_request_decides),
         NODES_TEST(a_relay_makes_no_more_room),
         NODES_TEST(pings_keep_no_spare_connection),
+        NODES_TEST(a_stranger_gets_a_place_only_with_the_secret_of_a_session),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -180,7 +180,7 @@ static void stop_listening(struct link *link)
 {
     int listener, other = open("/dev/null", O_RDONLY);
     assert_true(other >= 0);
-    assert_int_equal(uv_fileno((uv_handle_t *)&((struct peer_link *)link)->listener, &listener), 0);
+    assert_int_equal(uv_fileno((uv_handle_t *)&((struct peer_link *)link)->listener.tcp, &listener), 0);
     assert_int_equal(dup2(other, listener), listener);
     assert_int_equal(close(other), 0);
 }
