@@ -1,6 +1,6 @@
 -- Reject the writes of a process that has lost its Lockstep lock. For Redis 5 and Valkey, and later.
 --
--- Use:  redis-cli -e --eval redis.lua 'fence:{jobs/report}' 'total:{jobs/report}' , 34 \
+-- Use:  redis-cli -c -e --eval redis.lua 'fence:{jobs/report}' 'total:{jobs/report}' , 34 \
 --           SET 'total:{jobs/report}' 10
 --
 --       EVAL SCRIPT 2 'fence:{jobs/report}' 'total:{jobs/report}' 34 SET 'total:{jobs/report}' 10

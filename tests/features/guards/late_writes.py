@@ -9,15 +9,13 @@ notice them.
 
 import json
 import os
-import re
-import shlex
 import signal
 import subprocess
 import sys
-import textwrap
 
+import guide
 import storages
-from storage import ROOT, cluster
+from storage import ROOT, check_answer, cluster, released_guard
 
 HERE = os.path.dirname(os.path.abspath(__file__))
 LOCKS_MAX = 100  # of one writer
@@ -63,70 +61,24 @@ def late_writes(storage, label, count, ttl="500ms"):
     cluster.check(all(values[key] == "next" for key in keys), "a holder cannot write")
 
 
-def open_transaction(storage, label):
-    """A writer is stopped between its guard and its write. The next holder waits for it, and reads
-    what it has written."""
-    key = f"{label}/open"
-    storage.create([key])
-    storage.claim(key, 33)
-    with storage.session() as old, storage.session() as new:
-        old.stdin.write(f"{storage.guard_call.format(key=key, fence=33)} SELECT 'guarded';\n")
-        old.stdin.flush()
-        while old.stdout.readline() != "guarded\n":
-            pass
-        new.stdin.write(f"""{storage.guard_call.format(key=key, fence=34)}
-            SELECT value FROM items; COMMIT;\n""")
-        new.stdin.close()
-        cluster.wait_until("that the next holder waits or reads",
-                           lambda: storage.waiting() or new.poll() is not None)
-        cluster.check(new.poll() is None, "the next holder does not wait")
-        old.stdin.write("UPDATE items SET value = 'changed'; COMMIT;\n")
-        old.stdin.close()
-        cluster.check("changed\n" in new.stdout.read(), "the next holder reads old data")
-
-
-def page_blocks(heading):
-    """The indented code blocks below a heading of docs/guards.md."""
-    with open(f"{ROOT}/docs/guards.md", encoding="utf-8") as file:
-        section = file.read().split(f"\n## {heading}\n")[1].split("\n## ")[0]
-    blocks = re.findall(r"(?:^ {4}.*\n)+", section, re.MULTILINE)
-    return [textwrap.dedent(block) for block in blocks]
-
-
-def guide(storage, _label):
-    """The commands of docs/guards.md guard a table."""
-    environment = {**os.environ, **storage.environment()}
-    environment["PATH"] = f"{cluster.CURRENT}/bin:{environment['PATH']}"
-
-    def shell(text, fails=False, **variables):
-        text = re.sub(r"(?<=[ <])guards/", f"{os.path.abspath(ROOT)}/guards/", text)
-        done = subprocess.run(["sh", "-c", text], env={**environment, **variables},
-                              cwd=storage.directory, stdin=subprocess.DEVNULL, text=True,
-                              stdout=subprocess.PIPE, stderr=subprocess.STDOUT, check=False)
-        cluster.check(fails == (done.returncode != 0),
-                      f"exit code {done.returncode}: {text}\n{done.stdout}")
-        return done.stdout
-
-    blocks = page_blocks(storage.heading)
-    script = next(block for block in blocks if "$LOCKSTEP_FENCE" in block)
-    run = next(block for block in blocks if block.startswith("lockstep lock"))
-    storage.create_report()
-    if blocks[0] != script:
-        said = shell(blocks[0])  # the second installation
-        cluster.check("error" not in said.lower(), f"the guard cannot be installed: {said}")
-    said = shell(run.replace("sh report.sh", f"sh -c {shlex.quote(script)}"))
-    cluster.check(storage.report().strip() == "10", f"the script of the page fails: {said}")
-    said = shell(script, fails=True, LOCKSTEP_KEY="jobs/report", LOCKSTEP_FENCE="1")
-    cluster.check("stale fence 1: a later holder of" in said, f"wrong error: {said}")
-    cluster.check(storage.report().strip() == "10", "the page's script has written too late")
-
-
 def answers(storage, _label):
     """What users write, right and wrong, and what the storage answers."""
     for script, expected in storage.answers:
-        answer = storage.run_script(script)
-        cluster.check(expected in answer if expected else not answer,
-                      f'{script}\nshould give "{expected}", and gives:\n{answer}')
+        check_answer(script, storage.run_script(script), expected)
+
+
+def upgrade(storage, label):
+    """The guard replaces that of the last release, and keeps its fences."""
+    guard, key = storage.guard, f"{label}/upgrade"
+    if released := released_guard(storage):
+        storage.install(released)
+    storage.create([key])
+    storage.write(key, 34, "before")
+    storage.install(guard)
+    check_answer("a late write", storage.write(key, 33, "late"), "has fence 34")
+    for fence in (34, 35):
+        storage.write(key, fence, f"after-{fence}")
+        cluster.check(storage.values()[key] == f"after-{fence}", "a holder cannot write")
 
 
 def notices(storage, story, label, *arguments):
@@ -141,12 +93,13 @@ def notices(storage, story, label, *arguments):
 
 def try_mutants(storage, guard):
     """Install each mutant of the guard, and see that its story fails."""
+    stories = {story.__name__: story for story in [late_writes, answers, *storage.stories]}
     for number, (what, (old, new, story)) in enumerate(storage.mutants.items()):
         print(f"- mutant: {what}", flush=True)
         cluster.check(guard.count(old) == 1, f"the mutant does not fit {storage.guard_file}")
         storage.install(guard.replace(old, new))
         arguments = [2] if story == "late_writes" else []
-        cluster.check(notices(storage, globals()[story], f"mutant-{number}", *arguments),
+        cluster.check(notices(storage, stories[story], f"mutant-{number}", *arguments),
                       f"{story} does not notice a guard that {what}")
 
 
@@ -162,12 +115,13 @@ def main():
             os.environ["LOCKSTEP_ENDPOINTS"] = nodes.endpoints
             try:
                 storage.start()
-                storage.install(guard)
+                storage.guard = guard
+                upgrade(storage, "guard")
                 for first in range(0, count, LOCKS_MAX):
                     locks = min(LOCKS_MAX, count - first)
                     late_writes(storage, f"late-{first}", locks, f"{1000 + 50 * locks}ms")
                     print(f"- {first + locks} of {count} late writes were rejected", flush=True)
-                for story in map(globals().get, storage.stories):
+                for story in [guide.commands, guide.unusual_keys, answers, *storage.stories]:
                     print(f"- {story.__name__}", flush=True)
                     story(storage, "guard")
                 try_mutants(storage, guard)

@@ -4,6 +4,8 @@ import glob
 import signal
 import subprocess
 
+import isolation
+import postgresql_stories
 from storage import Storage, client, cluster, find_program
 
 # Debian's programs in PATH are slower: they first choose a version.
@@ -39,6 +41,15 @@ ANSWERS = [
     ("SELECT total FROM totals", "1"),
     ("BEGIN; SELECT lockstep_guard('b', 34); UPDATE totals SET total = 3; COMMIT", ""),
     ("SELECT total FROM totals", "3"),
+    # The same function in a trigger for each row.
+    ("CREATE TRIGGER each_row BEFORE UPDATE OR DELETE ON totals FOR EACH ROW"
+     " EXECUTE FUNCTION lockstep_require_guard(); BEGIN; SELECT lockstep_guard('b', 34);"
+     " UPDATE totals SET total = 4; DELETE FROM totals RETURNING total; COMMIT", "4"),
+    # More keys than the server has advisory locks, with new and with recorded fences.
+    *2 * [("SELECT count(lockstep_guard('many/' || n, 34)) FROM generate_series(1, 3000) n",
+           "3000")],
+    ("DELETE FROM lockstep_fences WHERE key LIKE 'many/%';"
+     " SELECT 'left: ' || count(*) FROM lockstep_slots WHERE key LIKE 'many/%'", "left: 0"),
 ]
 
 
@@ -47,16 +58,27 @@ class PostgreSQL(Storage):
     heading = "PostgreSQL"
     guard_file = "postgresql.sql"
     mutants = {
-        "accepts every fence": (
-            "WHERE seen.fence <= excluded.fence", "WHERE true", "late_writes"),
-        "keeps the greatest fence, but does not compare": (
-            "SET fence = excluded.fence\n            WHERE seen.fence <= excluded.fence",
-            "SET fence = greatest(seen.fence, excluded.fence)", "late_writes"),
-        "does not lock the fence (G2)": ("FOR SHARE;", ";", "open_transaction"),
+        "accepts every fence": ("IF NOT accepted THEN", "IF false THEN", "late_writes"),
+        "does not compare again after it has waited (G1)": (
+            "WHERE seen.fence <= excluded.fence", "WHERE true", "overtaken"),
+        "does not lock the fence (G2)": ("FOR SHARE;", ";", "many_keys"),
+        "writes no slot (G3)": ("is_repeated OR lockstep", "true OR lockstep", "early_snapshot"),
+        "checks only the first slot (G3)": (
+            "generate_series(1, last_value)", "1", "shared_holders"),
+        "has no queue (G4)": (
+            "pg_advisory_xact_lock_shared(queue)", "''", "overlapping_transactions"),
+        "forgets a fence after a serialization failure (G4)": (
+            "PERFORM setval(", "PERFORM (", "overlapping_transactions"),
     }
 
     guard_call = "BEGIN; SELECT lockstep_guard('{key}', {fence});"
-    stories = ["guide", "answers", "open_transaction"]
+    guard_statement = "SELECT lockstep_guard('{key}', {fence});"
+    print_mark = r"\echo {mark}"
+    levels = {level: f"BEGIN ISOLATION LEVEL {level};" for level in isolation.LEVELS}
+    # Begins a transaction and takes its snapshot.
+    snapshot = "BEGIN ISOLATION LEVEL REPEATABLE READ; SELECT FROM items LIMIT 0;"
+    retry_errors = ["ERROR:  40001"]
+    stories = [*isolation.STORIES, isolation.random_holders, *postgresql_stories.STORIES]
     answers = ANSWERS
 
     def start(self):
@@ -66,7 +88,8 @@ class PostgreSQL(Storage):
         fsync = "on" if self.durable else "off"
         self.spawn_server(find_program("postgres", PROGRAMS), "-D", "data", "-c",
                           "listen_addresses=", "-c", f"unix_socket_directories={self.directory}",
-                          "-c", f"fsync={fsync}", "-c", "dynamic_shared_memory_type=mmap")
+                          "-c", f"fsync={fsync}", "-c", "dynamic_shared_memory_type=mmap",
+                          "-c", "max_connections=20", "-c", "max_locks_per_transaction=16")
         cluster.wait_until("the start of PostgreSQL", lambda: self.sql("SELECT 'up'") == "up\n")
         self.sql("CREATE TABLE items (key text PRIMARY KEY, value text)")
 
@@ -91,8 +114,8 @@ class PostgreSQL(Storage):
         return {"PGHOST": self.directory, "PGUSER": "test", "PGDATABASE": "postgres"}
 
     def session(self):
-        return cluster.spawn(self.psql(), stdin=subprocess.PIPE, stdout=subprocess.PIPE,
-                             stderr=subprocess.STDOUT, text=True)
+        return cluster.spawn(self.psql("-v", "VERBOSITY=verbose"), stdin=subprocess.PIPE,
+                             stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True)
 
     def install(self, guard):
         output = client(self.psql("-v", "ON_ERROR_STOP=1"), guard)
@@ -114,6 +137,10 @@ class PostgreSQL(Storage):
         lines = self.sql("SELECT key || ' ' || value FROM items").splitlines()
         return dict(line.split() for line in lines)
 
-    def waiting(self):
+    def recorded_keys(self):
+        return set(self.sql("SELECT key FROM lockstep_fences").split("\n"))
+
+    @staticmethod
+    def waiting(connection):
         """How many clients wait for a lock of another one."""
-        return int(self.sql("SELECT count(*) FROM pg_stat_activity WHERE wait_event_type = 'Lock'"))
+        return int(connection.run("SELECT count(*) FROM pg_locks WHERE NOT granted;"))

@@ -5,6 +5,7 @@ client goes on after an error wherever it can, because a guard must also stop ca
 """
 
 import os
+import select
 import shutil
 import subprocess
 import sys
@@ -23,10 +24,17 @@ class Storage:
     guard_file = ""
     # {what is wrong: (text of the guard, what replaces it, the story that must notice)}
     mutants = {}
-    # Beside late_writes, which all storages have.
-    stories = ["guide", "answers"]
+    # Beside those that all storages have.
+    stories = []
     # [(what a client runs, a part of what it prints; "" for nothing)]
     answers = []
+
+    # Begins a transaction and calls the guard.
+    guard_call = ""
+    # Makes the client print {mark}, also after an error.
+    print_mark = ""
+    # {isolation level in docs/guards.md: the statements that begin such a transaction}
+    levels = {}
 
     # Whether writes wait for the disk, as in production. Only the benchmark needs that.
     durable = False
@@ -34,6 +42,7 @@ class Storage:
     def __init__(self, directory):
         self.directory = os.path.join(directory, self.name)
         self.process = None
+        self.guard = ""  # the text of the guard under test
 
     # ---- for the stories ----
 
@@ -52,14 +61,28 @@ class Storage:
         """What leads the command-line client to the server, without options."""
         return {}
 
+    def session(self):
+        """Start a client that reads statements from a pipe."""
+        raise NotImplementedError
+
+    def connect(self):
+        """A connection that stays open. Use it in a with statement."""
+        return Connection(self.session(), self.print_mark)
+
     def create_report(self):
         """The table of docs/guards.md."""
-        self.run_script("CREATE TABLE reports (name VARCHAR(20) PRIMARY KEY, total INT);"
+        self.run_script("DROP TABLE IF EXISTS reports;"
+                        " CREATE TABLE reports (name VARCHAR(20) PRIMARY KEY, total INT);"
                         " INSERT INTO reports VALUES ('daily', 0)")
 
     def report(self):
-        """What is in this table."""
-        return self.run_script("SELECT total FROM reports")
+        """The total that the page's script has written, for all keys."""
+        return int(self.run_script("SELECT total FROM reports"))
+
+    def recorded_keys(self):
+        """The keys that have a fence."""
+        lines = self.run_script("SELECT hex(`key`) FROM lockstep_fences").split()
+        return {bytes.fromhex(line).decode() for line in lines}
 
     def create(self, keys):
         """Add a row for each key."""
@@ -114,10 +137,75 @@ class Storage:
                 stdin=subprocess.DEVNULL, stdout=log, stderr=log)
 
 
+class Connection:
+    """A client that runs statements in steps, and goes on after errors."""
+
+    MARK = "end-of-answer"
+
+    def __init__(self, process, print_mark):
+        self.process = process
+        self.print_mark = print_mark.format(mark=self.MARK)
+        self.output = b""
+
+    def __enter__(self):
+        return self
+
+    def __exit__(self, *_):
+        self.process.kill()
+        self.process.communicate()
+
+    def send(self, text):
+        """Begin statements that may wait."""
+        self.process.stdin.write(f"{text}\n{self.print_mark}\n")
+        self.process.stdin.flush()
+
+    def has_answered(self, seconds=0):
+        """Whether the statements have ended."""
+        pipe = self.process.stdout.fileno()
+        while f"{self.MARK}\n".encode() not in self.output:
+            if not select.select([pipe], [], [], seconds)[0]:
+                return False
+            part = os.read(pipe, 65536)
+            cluster.check(part, f"the client has ended: {self.output}")
+            self.output += part
+        return True
+
+    def answer(self):
+        """Wait for the statements, and return what they print."""
+        cluster.check(self.has_answered(60), "a statement waits without end")
+        said, _, self.output = self.output.partition(f"{self.MARK}\n".encode())
+        return said.decode(errors="replace").strip()
+
+    def run(self, text):
+        """Run statements, and return what they print."""
+        self.send(text)
+        return self.answer()
+
+    def expect(self, text, expected=""):
+        """Run statements that must print `expected`, or nothing."""
+        check_answer(text, self.run(text), expected)
+
+
+def check_answer(script, answer, expected):
+    """The answer must contain `expected`. If that is empty, the answer must be empty, too."""
+    cluster.check(expected in answer if expected else not answer,
+                  f'{script}\nshould give "{expected}", and gives:\n{answer}')
+
+
+def released_guard(storage):
+    """The guard of version 0.2, or None in a copy of the source without history."""
+    done = subprocess.run(["git", "-C", ROOT, "show", f"3a7d6c9:guards/{storage.guard_file}"],
+                          capture_output=True, text=True, check=False)
+    if done.returncode != 0:
+        print(f"  skipped: {done.stderr.strip()}")
+        return None
+    return done.stdout
+
+
 def client(command, text):
     """Give a text to a command-line client. Return what it prints, errors included."""
     done = subprocess.run(command, input=text, stdout=subprocess.PIPE, stderr=subprocess.STDOUT,
-                          text=True, timeout=60, check=False)
+                          encoding="utf-8", errors="surrogateescape", timeout=60, check=False)
     return done.stdout
 
 

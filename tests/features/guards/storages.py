@@ -3,13 +3,13 @@
 import json
 import subprocess
 
-from mariadb_storage import MariaDB
+from mariadb_storage import MariaDB, MySQL
 from postgresql_storage import PostgreSQL
 from redis_storage import Redis
 from sqlite_storage import SQLite
 from storage import cluster
 
-STORAGES = {storage.name: storage for storage in (PostgreSQL, SQLite, Redis, MariaDB)}
+STORAGES = {storage.name: storage for storage in (PostgreSQL, SQLite, Redis, MariaDB, MySQL)}
 
 
 def acquire(key, ttl):
