@@ -14,11 +14,12 @@
 set -eu
 
 # Run a statement, unless another machine has got the lock since this one started.
+# A key may contain quotes. So psql gets it as a variable, and quotes it.
 guarded()
 {
-    psql -X -q -A -t -v ON_ERROR_STOP=1 <<END
+    psql -X -q -A -t -v ON_ERROR_STOP=1 -v key="$LOCKSTEP_KEY" -v fence="$LOCKSTEP_FENCE" <<END
 BEGIN;
-SELECT lockstep_guard('$LOCKSTEP_KEY', $LOCKSTEP_FENCE) \g /dev/null
+SELECT lockstep_guard(:'key', :'fence') \g /dev/null
 $1;
 COMMIT;
 END

@@ -9,6 +9,7 @@ import sys
 HERE = os.path.dirname(os.path.abspath(__file__))
 sys.path.append(os.path.join(HERE, "../guards"))
 import storages  # pylint: disable=import-error,wrong-import-position
+from guide import KEYS  # pylint: disable=import-error,wrong-import-position
 from storage import ROOT, cluster, find_program  # pylint: disable=import-error,wrong-import-position
 
 CRON_JOB = f"{ROOT}/client/c/examples/cron_job.sh"
@@ -89,6 +90,17 @@ def cron_job(database, directory):
     cluster.check(report == "30\n", f"the total is {report}")
 
 
+def unusual_keys(database):
+    """cron_job.sh gives each key to the guard unchanged."""
+    for key in KEYS:
+        job = spawn(["sh", CRON_JOB], cwd=database.directory,
+                    env={**os.environ, "LOCKSTEP_KEY": key, "LOCKSTEP_FENCE": "34"})
+        said = job.communicate(timeout=60)[0]
+        cluster.check(job.returncode == 0 and not said, f"with the key {key}: {said}")
+    missing = set(KEYS) - database.recorded_keys()
+    cluster.check(not missing, f"these keys have no fence: {missing}")
+
+
 def test(directory):
     """All programs, with one server."""
     database = storages.PostgreSQL(directory)
@@ -102,6 +114,7 @@ def test(directory):
                               PATH=f"{cluster.CURRENT}/bin:{os.environ['PATH']}")
             worker_pool(database)
             cron_job(database, directory)
+            unusual_keys(database)
         finally:
             database.stop()
 
