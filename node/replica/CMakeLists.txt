@@ -16,6 +16,7 @@ lockstep_library(lockstep_replica
         replica_read.c
         replica_replace.c
         replica_receive.c
+        replica_rivals.c
         replica_send.c
         replica_snapshot_install.c
         replica_snapshot_send.c
@@ -26,5 +27,6 @@ lockstep_library(lockstep_replica
         replica_watch.c
         wire.c
         wire_configuration.c
+        wire_notice.c
     PUBLIC_LINK lockstep_protocol lockstep_storage lockstep_peers PkgConfig::raft
     PRIVATE_LINK PkgConfig::xxhash)

@@ -278,8 +278,14 @@ void replica_tick(struct replica *replica, struct local_time now)
         return;
     }
     replica_facts_tick(replica);
+    if (replica->phase != PHASE_RUNNING) {
+        replica_form_if_complete(replica);
+        replica_start_if_ready(replica);
+    }
     if (replica->phase == PHASE_FORMING) {
         replica_formation_remind(replica);
+    }
+    if (replica->phase != PHASE_RUNNING) {
         return;
     }
     replica_timeout_tick(replica);
@@ -306,8 +312,12 @@ struct local_time replica_deadline(const struct replica *replica)
     if (replica->quiet) {
         return LOCAL_TIME_NEVER;
     }
+    if (replica->phase == PHASE_CHECKING) {
+        return (struct local_time){replica_rivals_deadline(replica)};
+    }
     if (replica->phase == PHASE_FORMING) {
-        return (struct local_time){earlier(replica->remind_ms, replica->facts_ms)};
+        uint64_t form_ms = replica->form_ms > replica->now_ms ? replica->form_ms : UINT64_MAX;
+        return (struct local_time){earlier(form_ms, earlier(replica->remind_ms, replica->facts_ms))};
     }
     uint64_t at = replica_timeout_at(replica);
     bool can_apply = replica->applied_index < replica->commit_index && !replica_installing(replica);
@@ -481,6 +491,7 @@ void replica_link_up(struct replica *replica, struct local_time now, uint64_t pe
     peer->connected = true;
     peer->up_ms = replica->now_ms;
     peer->reached = true;
+    peer->confirmed = false;
     peer->protocol = protocol;
     peer->feature_level_max = protocol == LINK_PROTOCOL_1 ? 1 : 0; /* replica_facts N2 */
     peer->state_max = (struct replica_state_max){0};
@@ -519,6 +530,7 @@ bool replica_receive(struct replica *replica, struct local_time now, uint64_t pe
         peer = replica_visitor_introduced(replica, peer_id, data, size);
     }
     if (peer == NULL) {
+        replica_formation_stranger(replica, peer_id, data, size);
         return false;
     }
     if (replica->quiet) {
@@ -535,6 +547,10 @@ bool replica_receive(struct replica *replica, struct local_time now, uint64_t pe
     }
     if (frame.kind != WIRE_NODE_FACTS) { /* They come also from a peer whose raft is stuck. */
         peer->heard_ms = replica->now_ms;
+    }
+    if (peer->accepted) { /* replica_formation F10 */
+        peer->confirmed = true;
+        peer->outdated = peer->outdated == peer->speaker.incarnation ? 0 : peer->outdated;
     }
     replica_haste_heard(replica, peer);
     replica_pump(replica);

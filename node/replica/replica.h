@@ -15,7 +15,7 @@
  * `formed` and their incarnations durably and starts raft. If a formed member knows it by another incarnation or not at
  * all, it ends with a message: the directory was lost; what to do. A formed member refuses whoever comes under a
  * peer's id with an incarnation that is not the one it knows, and goes on with the right one. So the first start of a cluster needs all its nodes once; afterwards a majority
- * is enough. A single node forms at once. */
+ * is enough. A single node waits a moment for a cluster that has it as a member (replica_formation F9). */
 #ifndef LOCKSTEP_NODE_REPLICA_REPLICA_H
 #define LOCKSTEP_NODE_REPLICA_REPLICA_H
 
@@ -207,6 +207,7 @@ struct replica_backup {
     uint64_t client; /* who asks */
     uint64_t index;  /* the last entry that the snapshot must have */
     uint64_t offset; /* how much of the file the client has; 0 begins */
+    const char *cluster_name; /* for the label behind the snapshot (storage/backup_label.h); NULL: no label */
     /* Set: */
     uint64_t snapshot_index; /* with a piece */
     uint64_t file_bytes;     /* with a piece: of the whole file; while the snapshot is taken: what is written of it */

@@ -7,7 +7,8 @@
  * Invariants
  *  U1  The file has every entry up to the index that the client named. If no snapshot has it, one is taken in the ordinary way.
  *  U2  A piece is given only after it was checked, and the last one only if the digest of the whole file is right.
- *  U3  There is one backup at a time. The store keeps its file until it ends. */
+ *  U3  There is one backup at a time. The store keeps its file until it ends.
+ *  U4  The label, if the caller wants one, is the last piece. */
 #include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
@@ -73,8 +74,23 @@ static void on_read(void *ctx, const void *data, size_t size, int error)
 
 static void read_next(struct replica *replica)
 {
-    replica->backup.phase = BACKUP_READS;
-    snapshot_reader_next(replica->backup.reader, on_read, replica);
+    struct replica_backup_state *state = &replica->backup;
+    state->phase = BACKUP_READS;
+    if (state->label_size > 0 && state->offset > 0 && state->offset == snapshot_reader_copy_size(state->reader)) {
+        on_read(replica, state->label, state->label_size, 0); /* U4 */
+    } else {
+        snapshot_reader_next(state->reader, on_read, replica);
+    }
+}
+
+static void make_label(struct replica *replica, const char *cluster_name)
+{
+    struct backup_label label = {.unix_ms = 0};
+    if (cluster_name != NULL && cluster_name[0] != '\0') {
+        (void)replica_unix_ms(replica, &label.unix_ms);
+        (void)snprintf(label.cluster_name, sizeof label.cluster_name, "%s", cluster_name);
+        replica->backup.label_size = backup_label_encode(&label, replica->backup.label);
+    }
 }
 
 static enum replica_backup_result wait_for_snapshot(struct replica *replica, struct replica_backup *backup)
@@ -108,7 +124,7 @@ static enum replica_backup_result give(struct replica *replica, struct replica_b
         return refuse(backup, "the node cannot read its snapshot, which may be damaged: see its log, and check its disk");
     }
     backup->snapshot_index = index;
-    backup->file_bytes = snapshot_reader_copy_size(state->reader);
+    backup->file_bytes = snapshot_reader_copy_size(state->reader) + state->label_size;
     backup->data = state->data;
     backup->size = state->size;
     state->given = true;
@@ -125,6 +141,7 @@ static const char *take_offset(struct replica *replica, const struct replica_bac
     if (backup->offset == 0 && (state->phase == BACKUP_NONE || state->offset > 0 || backup->index != state->index)) {
         backup_none(replica);
         *state = (struct replica_backup_state){.phase = BACKUP_WAITS, .client = backup->client, .index = backup->index};
+        make_label(replica, backup->cluster_name);
         return NULL;
     }
     if (state->phase == BACKUP_READY && state->given && backup->offset == state->offset + state->size) {

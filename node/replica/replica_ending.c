@@ -4,7 +4,8 @@
  *
  *  E1  A node believes only what names its own formation exactly. One of feature level 1 has no number: there the cluster and the
  *      node-id must fit, too.
- *  E2  The end is stored before the node says anything more. Its directory is never used again, by the first release neither.
+ *  E2  The end is stored before the node says anything more. No node starts with its directory again, of the first release
+ *      neither. Nothing else in it changes, so `lockstepd recover --successor-is-gone` finds all data.
  *  E3  A directory that has not joined a cluster is of no formation. It may be about to join the new one.
  *  E4  Nothing that a node of a replaced formation sends is taken: it is refused with its introduction, whatever it says it is. */
 #include <inttypes.h>
@@ -12,9 +13,10 @@
 #include <string.h>
 
 #include "node/replica/replica_internal.h"
+#include "node/replica/wire_notice.h"
 
 /* The metadata learn the number a moment after the state has it. */
-static uint64_t own_formation(const struct replica *replica)
+uint64_t replica_own_formation(const struct replica *replica)
 {
     const struct replica_machine *machine = &replica->machine;
     if (replica->metadata.formation_id != 0 || machine->formation_id == NULL) {
@@ -26,7 +28,7 @@ static uint64_t own_formation(const struct replica *replica)
 /* E1, E3 */
 static bool is_own(const struct replica *replica, const struct wire_ending *ending)
 {
-    return replica->metadata.formed && ending->formation_id == own_formation(replica) &&
+    return replica->metadata.formed && ending->formation_id == replica_own_formation(replica) &&
            (ending->formation_id != 0 || ending->node_id == replica->config.node_id);
 }
 
@@ -35,7 +37,8 @@ static void explain_ended(uint64_t node_id, char *ret_text, size_t size)
     (void)snprintf(ret_text, size,
                    "the cluster was restored or recovered elsewhere, and goes on without this data directory. Remove the "
                    "directory, start the node with an empty one, and run on the new cluster: lockstep cluster add %" PRIu64
-                   "=PEER/CLIENT, or, if it lists this node: lockstep cluster replace %" PRIu64,
+                   "=PEER/CLIENT, or, if it lists this node: lockstep cluster replace %" PRIu64
+                   ". If that cluster was a mistake, keep the directory, and see lockstepd recover --help",
                    node_id, node_id);
 }
 
@@ -50,13 +53,19 @@ bool replica_directory_is_spent(const struct metadata *metadata, char *ret_why, 
 }
 
 /* E2 */
-static _Noreturn void end(struct replica *replica, uint64_t successor_id)
+void replica_store_end(struct replica *replica, uint64_t successor_id)
 {
     char message[512];
     replica->metadata.successor_id = successor_id;
     if (!metadata_store(replica->disk, &replica->metadata, message, sizeof message)) {
         replica_fatal(replica, "cannot store that the cluster goes on without this data directory: %s", message);
     }
+}
+
+static _Noreturn void end(struct replica *replica, uint64_t successor_id)
+{
+    char message[512];
+    replica_store_end(replica, successor_id);
     explain_ended(replica->config.node_id, message, sizeof message);
     replica_fatal_for_good(replica, "%s", message);
 }
@@ -64,9 +73,18 @@ static _Noreturn void end(struct replica *replica, uint64_t successor_id)
 void replica_noticed(struct replica *replica, const void *data, size_t size)
 {
     struct wire_frame frame;
+    struct wire_rank rank;
+    if (replica->quiet) {
+        return;
+    }
+    replica_end_if_old_copy(replica, data, size);
     bool is_ending = wire_decode(data, size, &frame) == NULL && frame.kind == WIRE_ENDING;
-    if (is_ending && !replica->quiet && is_own(replica, &frame.ending)) {
+    if (is_ending && is_own(replica, &frame.ending)) {
         end(replica, frame.ending.successor_id);
+    } else if (is_ending) {
+        replica_rival_met(replica, frame.ending.successor_id, NULL);
+    } else if (wire_rank_decode(data, size, &rank)) {
+        replica_rival_met(replica, rank.formation_id, &rank);
     }
 }
 
@@ -82,11 +100,30 @@ static size_t encode_ending(const struct replica *replica, const struct replica_
 {
     const struct wire_frame frame = {
         .kind = WIRE_ENDING,
-        .ending = {former->formation_id, own_formation(replica), former->node_id},
+        .ending = {former->formation_id, replica_own_formation(replica), former->node_id},
     };
     size_t size = wire_encode_head(&frame, out);
     LOCKSTEP_ASSERT(frame.ending.successor_id != 0 && size <= LINK_NOTICE_BYTES_MAX);
     return size;
+}
+
+bool replica_is_successor(const struct replica *replica)
+{
+    struct replica_former former;
+    return former_at(replica, 0, &former);
+}
+
+bool replica_tell_if_former(struct replica *replica, uint64_t formation_id)
+{
+    struct replica_former former;
+    for (unsigned place = 0; former_at(replica, place, &former); place++) {
+        if (former.formation_id == formation_id) {
+            uint8_t notice[WIRE_HEAD_BYTES_MAX];
+            replica->link->ops->answer(replica->link, notice, encode_ending(replica, &former, notice));
+            return true;
+        }
+    }
+    return false;
 }
 
 /* E4. At feature level 1 only the node-id tells who belongs to which formation. */
@@ -129,23 +166,29 @@ static void log_notices(const struct replica *replica, const struct link_notice 
                 used < sizeof list ? "" : "…");
 }
 
-void replica_notices_update(struct replica *replica)
+unsigned replica_notices_list(const struct replica *replica, struct link_notice ret_notices[LINK_NOTICES_MAX])
 {
-    struct link_notice notices[LINK_NOTICES_MAX];
     struct replica_former former;
     unsigned count = 0;
-    if (replica->serving == replica->sends_notices) {
-        return;
-    }
-    for (unsigned place = 0; replica->serving && count < LINK_NOTICES_MAX && former_at(replica, place, &former); place++) {
+    for (unsigned place = 0; count < LINK_NOTICES_MAX && former_at(replica, place, &former); place++) {
         if (!is_own_address(replica, former.peer_address) && strlen(former.peer_address) <= LINK_ADDRESS_BYTES_MAX) {
             uint8_t frame[WIRE_HEAD_BYTES_MAX];
-            struct link_notice *notice = &notices[count++];
+            struct link_notice *notice = &ret_notices[count++];
             *notice = (struct link_notice){.node_id = former.node_id, .size = (uint32_t)encode_ending(replica, &former, frame)};
             memcpy(notice->address, former.peer_address, strlen(former.peer_address));
             memcpy(notice->frame, frame, notice->size);
         }
     }
+    return count;
+}
+
+void replica_notices_update(struct replica *replica)
+{
+    struct link_notice notices[LINK_NOTICES_MAX];
+    if (replica->serving == replica->sends_notices) {
+        return;
+    }
+    unsigned count = replica->serving ? replica_notices_list(replica, notices) : 0;
     if (count > 0 || replica->sends_notices) {
         replica->sends_notices = count > 0;
         replica->link->ops->set_notices(replica->link, notices, count);

@@ -12,12 +12,18 @@
  *  F7  From feature level 2 on, a new directory of a running cluster does not end (F3). It waits until a member has applied the
  *      configuration that gives it the place of the lost one (replica_replace.c).
  *  F8  Whom this node has formed the cluster with is of its formation. So it learns the formation id from them, too: it may have been
- *      down since before the cluster had one, and must tell new members from strangers. */
+ *      down since before the cluster had one, and must tell new members from strangers.
+ *  F9  A new directory forms no cluster after a formed node that is not in `peers` has come to it as to a member. Both clusters would
+ *      grant the same locks. A cluster of one waits a moment for such a node, because it has nobody else to wait for.
+ *  F10  An old copy may run elsewhere, while the right directory serves at the member's address. So the copy is told in answer, on its
+ *      own stream. Version 0.2 understands only an introduction at the address, which is sent unless a frame has shown that the right
+ *      directory is there. */
 #include <inttypes.h>
 #include <string.h>
 #include <stdio.h>
 
 #include "node/replica/replica_internal.h"
+#include "node/replica/wire_notice.h"
 
 /* The incarnation that is to take part under this node-id by the newest configuration that was applied; 0: the first one. */
 static uint64_t invited(const struct replica *replica, uint64_t node_id)
@@ -39,7 +45,7 @@ static uint64_t invited(const struct replica *replica, uint64_t node_id)
     return incarnation;
 }
 
-void replica_introduce(struct replica *replica, struct replica_peer *peer)
+static void introduce(struct replica *replica, struct replica_peer *peer, uint64_t outdated)
 {
     const struct metadata *metadata = &replica->metadata;
     if (!peer->connected) {
@@ -71,10 +77,15 @@ void replica_introduce(struct replica *replica, struct replica_peer *peer)
         frame.introduction.invited = invited(replica, peer->node_id);
         frame.introduction.voter = newest != NULL && newest->role == RAFT_VOTER ? newest->raft_id : 0;
         frame.introduction.replaced = peer->replaced;
-        frame.introduction.outdated = peer->outdated;
+        frame.introduction.outdated = outdated;
     }
     (void)replica_send_frame(replica, peer, &frame, replica->address, frame.introduction.address_size);
     (void)replica_facts_send(replica, peer);
+}
+
+void replica_introduce(struct replica *replica, struct replica_peer *peer)
+{
+    introduce(replica, peer, 0);
 }
 
 static bool remind_due(struct replica *replica, struct replica_peer *peer)
@@ -121,19 +132,35 @@ static bool is_outdated(const struct replica *replica, const struct wire_introdu
            (is_empty && introduction->voter == metadata->incarnation);
 }
 
-static void end_if_outdated(struct replica *replica, const struct replica_peer *peer,
-                            const struct wire_introduction *introduction)
+static _Noreturn void end_outdated(struct replica *replica, const char *who)
 {
     char message[512];
-    if (!is_outdated(replica, introduction)) {
-        return;
-    }
     replica->metadata.outdated = true;
     if (!metadata_store(replica->disk, &replica->metadata, message, sizeof message)) {
         replica_fatal(replica, "cannot store that this data directory is outdated: %s", message);
     }
     replica_explain_outdated(replica->config.node_id, message, sizeof message);
-    replica_fatal_for_good(replica, "node %" PRIu64 " says: %s", peer->node_id, message);
+    replica_fatal_for_good(replica, "%s says: %s", who, message);
+}
+
+static void end_if_outdated(struct replica *replica, const struct replica_peer *peer,
+                            const struct wire_introduction *introduction)
+{
+    if (is_outdated(replica, introduction)) {
+        char who[32];
+        (void)snprintf(who, sizeof who, "node %" PRIu64, peer->node_id);
+        end_outdated(replica, who);
+    }
+}
+
+/* F10 */
+void replica_end_if_old_copy(struct replica *replica, const void *data, size_t size)
+{
+    uint64_t incarnation = 0;
+    if (wire_old_copy_decode(data, size, &incarnation) && replica->metadata.formed &&
+        incarnation == replica->metadata.incarnation) {
+        end_outdated(replica, "another node");
+    }
 }
 
 /* Committed entries up to this one are on the disk of who speaks, if it has not forgotten them. */
@@ -165,8 +192,12 @@ static bool is_old_copy(struct replica *replica, struct replica_peer *peer, cons
                     peer->node_id, introduction->last_index, kept_index, peer->node_id);
     }
     peer->outdated = introduction->incarnation;
-    peer->accepted = false;
-    replica_introduce(replica, peer);
+    uint8_t answer[LINK_NOTICE_BYTES_MAX];
+    replica->link->ops->answer(replica->link, answer, wire_old_copy_encode(introduction->incarnation, answer));
+    if (peer->connected && !peer->confirmed) { /* F10 */
+        peer->accepted = false;
+        introduce(replica, peer, introduction->incarnation);
+    }
     return true;
 }
 
@@ -246,7 +277,7 @@ static bool is_stranger(struct replica *replica, struct replica_peer *peer,
                        introduction->address_size == 0 ? "" : (const char *)introduction->address);
         peer->newcomer_met_us = introduction->knows == replica->metadata.incarnation;
         peer->newcomer_ms = replica->now_ms;
-    } else if (speaker.formation_id != 0 && speaker.formation_id == replica->metadata.formation_id &&
+    } else if (replica_is_of_formation(replica, peer->node_id, &speaker) &&
                speaker.configuration_index < replica->change.index) {
         peer->replaced = speaker.incarnation;
         replica_introduce(replica, peer);
@@ -353,10 +384,34 @@ static void form(struct replica *replica)
     replica_log(replica, LOGGER_INFO, "cluster formed: all %u other members were met", metadata->known_count);
 }
 
+/* F9 */
+void replica_formation_stranger(struct replica *replica, uint64_t node_id, const void *data, size_t size)
+{
+    struct wire_frame frame;
+    if (!replica->metadata.formed && wire_decode(data, size, &frame) == NULL && frame.kind == WIRE_INTRODUCTION &&
+        frame.introduction.formed) {
+        replica->remind_ms = replica->expected_by == 0 ? replica->now_ms : replica->remind_ms;
+        replica->expected_by = node_id;
+    }
+}
+
+static bool may_form_now(struct replica *replica)
+{
+    enum { ALONE_WAIT_MS = 700 }; /* a member connects again within 500 ms */
+    if (replica->form_ms == 0) {
+        bool is_alone = replica->servers_count == 1 && !replica->config.bootstrap_made_up;
+        replica->form_ms = replica->now_ms + (is_alone ? ALONE_WAIT_MS : 0);
+    }
+    return replica->now_ms >= replica->form_ms && replica->expected_by == 0;
+}
+
 void replica_form_if_complete(struct replica *replica)
 {
     if (replica->metadata.formed || !replica_has_durable_entry(replica)) {
         return; /* F4 */
+    }
+    if (!may_form_now(replica)) {
+        return; /* F9 */
     }
     for (unsigned i = 0; i < REPLICA_MEMBERS_MAX; i++) {
         const struct replica_peer *peer = &replica->peers[i];
@@ -384,6 +439,13 @@ void replica_formation_remind(struct replica *replica)
         return;
     }
     replica->remind_ms = replica->now_ms + REPLICA_REMIND_MS;
+    if (replica->expected_by != 0) {
+        replica_log(replica, LOGGER_ERROR,
+                    "node %" PRIu64 " is not in peers, and its running cluster has this node as a member: this node begins no "
+                    "second cluster. Correct peers and data-dir, or stop that cluster; then restart this node",
+                    replica->expected_by);
+        return;
+    }
     for (unsigned i = 0; i < REPLICA_MEMBERS_MAX && used < sizeof missing; i++) {
         const struct replica_peer *peer = &replica->peers[i];
         if (peer->node_id != 0 && !may_form_with(replica, peer)) {
@@ -416,8 +478,7 @@ void replica_configuration_applied(struct replica *replica)
         replica_peer_judge(replica, peer);
         const struct replica_server *newest = replica_newest_server(replica, peer->node_id);
         bool may_be_invited = newest != NULL && newest->raft_id != newest->node_id && newest->role == RAFT_STANDBY;
-        bool is_out = !peer->accepted && peer->speaker.formation_id != 0 &&
-                      peer->speaker.formation_id == replica->metadata.formation_id &&
+        bool is_out = !peer->accepted && replica_is_of_formation(replica, peer->node_id, &peer->speaker) &&
                       peer->speaker.configuration_index < replica->change.index;
         if (is_out) {
             peer->replaced = peer->speaker.incarnation; /* F7 */

@@ -20,6 +20,7 @@
  *   replica_watch.c            progress that must come and does not
  *   replica_facts.c            feature levels and wall clocks of all members; keeps streams alive
  *   replica_ending.c           a formation that was replaced: its members hear of it, and end
+ *   replica_rivals.c           several successors of one formation: at most one goes on
  *
  * Invariants
  *  R1  raft_step() is never called from within the carrying out of an update (`stepping`), and nothing is called back
@@ -36,9 +37,11 @@
 #include <stdarg.h>
 
 #include "node/base/rate_window.h"
+#include "node/storage/backup_label.h"
 #include "node/storage/log.h"
 #include "node/storage/metadata.h"
 #include "node/replica/replica.h"
+#include "node/replica/replica_ending.h"
 #include "node/storage/snapshots.h"
 #include "node/replica/wire.h"
 #include "common/assert.h"
@@ -73,6 +76,7 @@ enum {
 
 enum replica_phase {
     PHASE_FORMING, /* waiting for the other members, or for the first entry to be durable */
+    PHASE_CHECKING, /* a successor looks for rivals: replica_rivals V1 */
     PHASE_RUNNING, /* raft was started */
 };
 
@@ -125,6 +129,7 @@ struct replica_peer {
     uint64_t kept_index; /* the greatest that the speaker named in its node facts */
     uint64_t digest_index, digest; /* of its state, from its last node facts */
     uint64_t outdated;   /* its incarnation, if it came back with less */
+    bool confirmed;      /* a frame of it has counted since our stream came up: replica_formation F10 */
     uint64_t knows_us;
     uint64_t list_digest;
     uint64_t remind_ms; /* when its next refusal may be logged */
@@ -219,6 +224,8 @@ struct replica_backup_state {
     size_t size;
     int error;
     bool given; /* to the client, which may ask for what follows */
+    uint8_t label[BACKUP_LABEL_BYTES_MAX]; /* the last piece */
+    size_t label_size;
 };
 
 /* A state that a worker builds from a snapshot. A job owns all of it but `replica`; between two jobs the loop does. */
@@ -320,6 +327,7 @@ struct replica {
     bool address_changed; /* replica_addresses A3 */
     uint64_t list_digest;
     uint64_t remind_ms;
+    uint64_t form_ms, expected_by; /* replica_formation F9: not before then, and not if this node-id has come */
 
     /* The entries that the present step may append: index of the first, and their bytes. */
     struct log_entry **step_entries;
@@ -425,14 +433,10 @@ void replica_formation_learn(struct replica *replica);
 /* Another configuration was applied: whom it lists, and who is invited by it. */
 void replica_configuration_applied(struct replica *replica);
 void replica_formation_remind(struct replica *replica);
-
-/* ---- replica_ending.c ---- */
-/* A notice: replica_receive() of node 0. Does not return if this node's formation has ended. */
-void replica_noticed(struct replica *replica, const void *data, size_t size);
-/* Whether a first frame comes from a member of a replaced formation. Then it is refused, and its sender is told. */
-bool replica_is_former(struct replica *replica, uint64_t node_id, const void *data, size_t size);
-/* After a leader began or ceased to serve. */
-void replica_notices_update(struct replica *replica);
+/* A first frame of a node that has no place. */
+void replica_formation_stranger(struct replica *replica, uint64_t node_id, const void *data, size_t size);
+/* A notice. Does not return if it says that this directory is an old copy. */
+void replica_end_if_old_copy(struct replica *replica, const void *data, size_t size);
 
 /* ---- replica_replace.c ---- */
 /* Whether this directory joins by the introduction of a member. */
@@ -514,6 +518,8 @@ bool replica_is_superseded(const struct replica *replica, const struct replica_s
 /* The incarnation by which a peer is known for good; 0: this node has not formed the cluster with it. */
 uint64_t replica_known_incarnation(const struct replica *replica, uint64_t node_id);
 uint64_t replica_formation_id(const struct replica *replica);
+/* Whether a speaker belongs to this node's formation. A founder may have introduced itself before that had an id. */
+bool replica_is_of_formation(const struct replica *replica, uint64_t node_id, const struct replica_speaker *speaker);
 /* Whether the frames of a speaker count under this node-id. */
 bool replica_accepts(const struct replica *replica, uint64_t node_id, const struct replica_speaker *speaker);
 /* After another speaker, or another configuration: who speaks, and whether its frames count. */

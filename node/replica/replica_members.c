@@ -145,6 +145,14 @@ static bool is_committed(const struct replica *replica, uint64_t raft_id)
     return found;
 }
 
+bool replica_is_of_formation(const struct replica *replica, uint64_t node_id, const struct replica_speaker *speaker)
+{
+    if (speaker->formation_id != 0 || replica->metadata.formation_id == 0) {
+        return speaker->formation_id != 0 && speaker->formation_id == replica->metadata.formation_id;
+    }
+    return speaker->incarnation != 0 && speaker->incarnation == replica_known_incarnation(replica, node_id);
+}
+
 bool replica_accepts(const struct replica *replica, uint64_t node_id, const struct replica_speaker *speaker)
 {
     const struct metadata *metadata = &replica->metadata;
@@ -341,9 +349,12 @@ struct replica_peer *replica_visitor_introduced(struct replica *replica, uint64_
     struct wire_frame decoded;
     char address[WIRE_ADDRESS_BYTES_MAX + 1] = "";
     bool is_introduction = wire_decode(frame, size, &decoded) == NULL && decoded.kind == WIRE_INTRODUCTION;
-    if (!is_introduction || !decoded.introduction.formed || decoded.introduction.address_size == 0 ||
-        decoded.introduction.formation_id == 0 ||
-        decoded.introduction.formation_id != replica->metadata.formation_id) {
+    if (!is_introduction || !decoded.introduction.formed || decoded.introduction.address_size == 0) {
+        return NULL;
+    }
+    const struct replica_speaker speaker = {.incarnation = decoded.introduction.incarnation,
+                                            .formation_id = decoded.introduction.formation_id};
+    if (!replica_is_of_formation(replica, node_id, &speaker)) {
         return NULL;
     }
     memcpy(address, decoded.introduction.address, decoded.introduction.address_size);

@@ -379,7 +379,8 @@ bool replica_has_durable_entry(const struct replica *replica)
 void replica_start_if_ready(struct replica *replica)
 {
     bool has_begun = replica->metadata.joined_empty || replica_has_durable_entry(replica);
-    if (replica->phase == PHASE_FORMING && replica->metadata.formed && has_begun) {
+    bool is_ready = replica->phase == PHASE_FORMING && replica->metadata.formed && has_begun;
+    if (replica->phase == PHASE_CHECKING ? replica_rivals_asked(replica) : is_ready && !replica_rivals_ask(replica)) {
         start(replica);
     }
 }

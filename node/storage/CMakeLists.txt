@@ -3,6 +3,7 @@ find_package(Threads REQUIRED)
 
 lockstep_library(lockstep_storage
     SOURCES
+        backup_label.c
         disk_posix.c
         disk_real.c
         disk_ring.c

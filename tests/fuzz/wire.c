@@ -10,6 +10,8 @@
 #include "common/assert.h"
 #include "common/buffer.h"
 #include "node/replica/wire.h"
+#include "node/replica/wire_notice.h"
+#include "node/storage/backup_label.h"
 #include "tests/fuzz/input.h"
 
 enum form { FRAME, CONFIGURATION, APPEND_OF_CONFIGURATION, FORMS };
@@ -63,11 +65,30 @@ static void check_configuration(const uint8_t *data, size_t size)
     raft_configuration_close(&configuration);
 }
 
+/* The other small formats between nodes and programs: each value has one encoding. */
+static void check_small_formats(const uint8_t *data, size_t size)
+{
+    uint8_t again[BACKUP_LABEL_BYTES_MAX];
+    struct wire_rank rank;
+    struct backup_label label;
+    uint64_t incarnation = 0;
+    if (wire_rank_decode(data, size, &rank)) {
+        LOCKSTEP_ASSERT(wire_rank_encode(&rank, again) == size && memcmp(again, data, size) == 0);
+    }
+    if (wire_old_copy_decode(data, size, &incarnation)) {
+        LOCKSTEP_ASSERT(wire_old_copy_encode(incarnation, again) == size && memcmp(again, data, size) == 0);
+    }
+    if (backup_label_decode(data, size, &label)) {
+        LOCKSTEP_ASSERT(backup_label_encode(&label, again) == size && memcmp(again, data, size) == 0);
+    }
+}
+
 /* W1, W2 */
 static void check_frame(const uint8_t *data, size_t size)
 {
     struct wire_frame frame;
     struct proto_buffer again;
+    check_small_formats(data, size);
     const char *why = wire_decode(data, size, &frame);
     if (why != NULL) {
         LOCKSTEP_ASSERT(strlen(why) > 0);

@@ -56,8 +56,16 @@ static void link_set_peer(struct link *link, uint64_t peer_id, const char *addre
     stream->change_us = node->sim->now_us;
 }
 
-/* No notices: no formation is replaced here. */
-const struct link_ops peers_link_ops = {.send = link_send, .queued_bytes = link_queued_bytes, .set_peer = link_set_peer};
+static void link_answer(struct link *link, const void *notice, size_t size)
+{
+    (void)link;
+    (void)notice;
+    (void)size;
+}
+
+/* No notices: no formation is replaced here, and answers are lost. */
+const struct link_ops peers_link_ops = {
+    .send = link_send, .queued_bytes = link_queued_bytes, .set_peer = link_set_peer, .answer = link_answer};
 
 static void stream_drop(struct sim_node *from, struct sim_stream *stream)
 {

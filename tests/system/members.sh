@@ -88,3 +88,10 @@ after=$(next_fence)
 ((after > before)) || fail "fence $after was granted after fence $before"
 kill -TERM "$load"
 wait "$load" || fail "a client saw an error (seed $seed)"
+
+story "a founding node stops when it is removed"
+local_cluster remove >/dev/null
+start_cluster 3
+node=$(($(leader) % 3 + 1))
+expect_code 0 "$lockstep" cluster remove "$node"
+wait_until 30 "node $node to end" grep -q 'event=exit code=6 .*was removed' "$dir/cluster/node-$node/log"

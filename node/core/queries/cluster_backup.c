@@ -2,6 +2,7 @@
  * Each request is answered at once: with a piece, or with the time after which to ask again. */
 #include "common/assert.h"
 #include "node/core/core_state.h"
+#include "node/core/formation.h"
 #include "node/replica/replica.h"
 
 static void log_backup(struct core *core, const struct request *request, const char *event, const struct replica_backup *backup)
@@ -11,11 +12,19 @@ static void log_backup(struct core *core, const struct request *request, const c
                            LOGGER_NUMBER("entry", backup->snapshot_index), LOGGER_NUMBER("bytes", backup->file_bytes)));
 }
 
+/* Version 0.2 rejects a backup with a label. It can be installed again while the upgrade from its level is pending. */
+static const char *label_name(const struct core *core)
+{
+    uint64_t level = formation_level(core);
+    return level > 2 || level == FSM_LEVEL_MAX ? core->options.cluster_name : NULL;
+}
+
 void cluster_backup_answer(struct core *core, struct local_time now, struct request *request)
 {
     const struct proto_cluster_backup *from = &request->message.body.cluster_backup;
     struct core_connection *connection = request->connection;
-    struct replica_backup backup = {.client = connection->id, .index = from->index, .offset = from->offset};
+    struct replica_backup backup = {.client = connection->id, .index = from->index, .offset = from->offset,
+                                    .cluster_name = label_name(core)};
     struct proto_reply reply = {.status = PROTO_STATUS_OK};
     if (core->replica.backup(core->replica.ctx, now, &backup) == REPLICA_BACKUP_REFUSED) {
         request_refuse(core, request, PROTO_STATUS_REFUSED, backup.why, 0);

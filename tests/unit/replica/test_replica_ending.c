@@ -1,4 +1,5 @@
-/* The nodes of a formation that was replaced come back, and hear of it (replica_ending E1 to E3). */
+/* The nodes of a formation that was replaced come back, and hear of it (replica_ending E1 to E3). Of several
+ * successors, one goes on (replica_rivals V1 to V5). */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -10,6 +11,7 @@
 
 #include "cluster.h"
 #include "node/replica/replica_internal.h"
+#include "node/replica/wire_notice.h"
 
 enum { FORMATION = 4711, SUCCESSOR = 4712 };
 
@@ -234,6 +236,77 @@ static void a_new_directory_does_not_end(void **state)
     cluster_free(cluster);
 }
 
+/* ---- rivals ---- */
+
+/* @return whether node 1 goes on. */
+static bool meets(struct cluster *cluster, uint64_t formation_id, enum wire_stage stage, uint8_t voters)
+{
+    cluster->fatal_expected = true;
+    cluster->nodes[0].answer_size = 0;
+    cluster->notice_size = wire_rank_encode(&(struct wire_rank){formation_id, stage, voters}, cluster->notice);
+    cluster->notice_ms = cluster->now_ms;
+    cluster_run(cluster, 1);
+    cluster->notice_size = 0;
+    return cluster->nodes[0].up;
+}
+
+static enum wire_stage answered_stage(const struct cluster *cluster)
+{
+    struct wire_rank rank;
+    assert_true(wire_rank_decode(cluster->nodes[0].answer, cluster->nodes[0].answer_size, &rank));
+    return rank.stage;
+}
+
+static void a_successor_asks_before_it_begins(void **state)
+{
+    (void)state;
+    struct cluster *cluster = begin_successor(1, FORMATION);
+    struct cluster_node *node = &cluster->nodes[0];
+    struct wire_rank rank;
+    cluster_crash(cluster, 0);
+    node->notices_under_way = true;
+    assert_true(cluster_start(cluster, 0));
+    cluster_run(cluster, 10000);
+    assert_int_equal(cluster_leader(cluster), -1);
+    assert_int_equal(node->notices_count, 2);
+    assert_true(wire_rank_decode(node->notices[0].frame, node->notices[0].size, &rank));
+    assert_int_equal(rank.formation_id, SUCCESSOR);
+    assert_true(meets(cluster, SUCCESSOR + 1, WIRE_STAGE_NEW, 1));
+    assert_int_equal(answered_stage(cluster), WIRE_STAGE_RESTARTED);
+    assert_true(meets(cluster, SUCCESSOR + 1, WIRE_STAGE_BYSTANDER, 3));
+    assert_false(meets(cluster, 1, WIRE_STAGE_SERVING, 1));
+    assert_non_null(strstr(node->fatal, "only one may go on"));
+    assert_false(cluster_start(cluster, 0));
+    cluster_free(cluster);
+}
+
+static void of_two_that_serve_the_larger_and_then_the_later_goes_on(void **state)
+{
+    (void)state;
+    for (uint8_t voters = 1; voters <= 2; voters++) {
+        struct cluster *cluster = begin_successor(voters, FORMATION);
+        assert_true(meets(cluster, SUCCESSOR + 1, WIRE_STAGE_RESTARTED, 9));
+        assert_int_equal(answered_stage(cluster), WIRE_STAGE_SERVING);
+        assert_true(meets(cluster, SUCCESSOR + 1, WIRE_STAGE_SERVING, voters - 1));
+        assert_true(meets(cluster, 1, WIRE_STAGE_SERVING, voters));
+        assert_true(meets(cluster, SUCCESSOR, WIRE_STAGE_SERVING, 9)); /* its own */
+        assert_true(meets(cluster, FORMATION, WIRE_STAGE_SERVING, 9));
+        assert_answered(cluster, 0, (struct wire_ending){FORMATION, SUCCESSOR, 1});
+        assert_false(meets(cluster, SUCCESSOR + 1, WIRE_STAGE_SERVING, voters));
+        cluster_free(cluster);
+    }
+}
+
+static void a_cluster_that_is_no_successor_ends_for_no_rival(void **state)
+{
+    (void)state;
+    struct cluster *cluster = begin(FORMATION);
+    assert_true(meets(cluster, SUCCESSOR, WIRE_STAGE_SERVING, 9));
+    assert_int_equal(answered_stage(cluster), WIRE_STAGE_BYSTANDER);
+    cluster_converge(cluster);
+    cluster_free(cluster);
+}
+
 int main(void)
 {
     seed = cluster_seed();
@@ -246,6 +319,9 @@ int main(void)
         cmocka_unit_test(what_names_another_formation_is_not_believed),
         cmocka_unit_test(a_formation_without_a_number_ends_node_by_node),
         cmocka_unit_test(a_new_directory_does_not_end),
+        cmocka_unit_test(a_successor_asks_before_it_begins),
+        cmocka_unit_test(of_two_that_serve_the_larger_and_then_the_later_goes_on),
+        cmocka_unit_test(a_cluster_that_is_no_successor_ends_for_no_rival),
     };
     return cmocka_run_group_tests_name("replica_ending", tests, NULL, NULL);
 }
