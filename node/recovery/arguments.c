@@ -3,6 +3,7 @@
 #include <stdarg.h>
 #include <stdlib.h>
 #include <string.h>
+#include <unistd.h>
 
 #include "common/assert.h"
 #include "node/recovery/recovery.h"
@@ -10,27 +11,39 @@
 #include "raft_fsm/rules/succession.h"
 
 static const char usage[] =
-    "usage: lockstepd restore FILE --quiet-for TIME [SETTING...]\n"
+    "usage: lockstepd restore FILE --quiet-for TIME [--end-old-cluster] [SETTING...]\n"
+    "       lockstepd restore FILE --copy NAME [SETTING...]\n"
     "       lockstepd restore --check FILE\n"
-    "       lockstepd recover --quiet-for TIME [SETTING...]\n"
-    "       lockstepd recover --show [SETTING...]\n"
+    "       lockstepd recover --quiet-for TIME [--end-old-cluster]\n"
+    "                         [--successor-is-gone] [SETTING...]\n"
+    "       lockstepd recover --show [--successor-is-gone] [SETTING...]\n"
     "\n"
-    "Begin a new cluster with the values of an old one that cannot go on.\n"
-    "restore takes them from a backup (lockstep cluster backup), and needs an empty\n"
-    "data directory. recover takes them from the data directory of this node, which\n"
-    "must be stopped. \"Recover from a disaster\" in docs/operations.md has the steps.\n"
+    "Begin a new cluster with the values of an old one that cannot go on. Run this on\n"
+    "one node only. The new cluster tells the old nodes to stop for good, so the\n"
+    "commands change nothing while a leader serves there.\n"
     "\n"
-    "  --quiet-for TIME  grant no lock for TIME, such as 30s or 25h: clients of the old\n"
-    "                    cluster may believe for so long that they hold locks\n"
-    "  --check           verify the backup, and list its contents\n"
-    "  --show            list the contents of the data directory\n"
-    "  --help            this text\n"
+    "restore takes the values from a backup (lockstep cluster backup), and needs an\n"
+    "empty data directory. FILE can be - for standard input. recover takes them from\n"
+    "the data directory of this node, which must be stopped. docs/operations.md has\n"
+    "the steps in \"Recover from a disaster\" and \"Test a backup\".\n"
+    "\n"
+    "  --quiet-for TIME     grant no lock for TIME, such as 30s or 25h: clients of the\n"
+    "                       old cluster may believe that long that they hold locks\n"
+    "  --copy NAME          make an independent cluster with this name, to test the\n"
+    "                       backup; it never contacts the old nodes\n"
+    "  --end-old-cluster    go on although the old cluster answers, and end it\n"
+    "  --successor-is-gone  take a directory that another restore or recovery has\n"
+    "                       ended; stop the cluster that it made first\n"
+    "  --check              verify the backup, and list its contents\n"
+    "  --show               list the contents of the data directory\n"
+    "  --help               this text\n"
     "\n"
     "The settings are those of the node, for example --config /etc/lockstep/lockstepd.conf.\n";
 
 struct arguments {
     struct recovery_options options;
     bool wants_help;
+    struct config_cluster copy;
     char **rest; /* for config_load() */
     int rest_count;
     char why[512];
@@ -56,6 +69,29 @@ static void read_quiet_time(struct arguments *arguments, const char *text)
     }
 }
 
+static void read_copy(struct arguments *arguments, const char *text)
+{
+    char why[CONFIG_WHY_BYTES_MAX] = "";
+    arguments->options.is_copy = true;
+    if (text[0] == '-') {
+        refuse(arguments, "--copy needs the name of the new cluster, not an option");
+    } else if (!config_parse_CLUSTER(text, (struct config_range){0, 0}, &arguments->copy, why)) {
+        refuse(arguments, "--copy: the name %s; allowed: 1 to %d letters, digits and . _ -", why, CONFIG_CLUSTER_BYTES_MAX);
+    }
+}
+
+/* The value of `--name VALUE` or `--name=VALUE`. @return how many arguments it has; 0: it is another option. */
+static int find_value(const char *name, char **argv, int left, const char **ret_value)
+{
+    size_t size = strlen(name);
+    if (strncmp(argv[0], name, size) != 0 || (argv[0][size] != '=' && argv[0][size] != '\0')) {
+        return 0;
+    }
+    bool is_next = argv[0][size] == '\0' && left > 1;
+    *ret_value = is_next ? argv[1] : argv[0] + size + (argv[0][size] == '=');
+    return is_next ? 2 : 1;
+}
+
 static void read_word(struct arguments *arguments, const char *word)
 {
     if (arguments->options.recovers || arguments->options.file != NULL) {
@@ -74,19 +110,27 @@ static bool takes_value(const char *flag)
 /* @return how many arguments it took. */
 static int read_argument(struct arguments *arguments, char **argv, int left)
 {
-    static const char quiet_for[] = "--quiet-for";
     const char *word = argv[0];
-    if (strcmp(word, quiet_for) == 0 && left > 1) {
-        read_quiet_time(arguments, argv[1]);
-        return 2;
+    const char *value = NULL;
+    int count = find_value("--quiet-for", argv, left, &value);
+    if (count > 0) {
+        read_quiet_time(arguments, value);
+        return count;
     }
-    if (strncmp(word, quiet_for, sizeof quiet_for - 1) == 0) {
-        read_quiet_time(arguments, word[sizeof quiet_for - 1] == '=' ? word + sizeof quiet_for : "");
+    count = find_value("--copy", argv, left, &value);
+    if (count > 0) {
+        read_copy(arguments, value);
+        return count;
+    }
+    if (strcmp(word, "--end-old-cluster") == 0) {
+        arguments->options.ends_old_cluster = true;
+    } else if (strcmp(word, "--successor-is-gone") == 0) {
+        arguments->options.successor_is_gone = true;
     } else if (strcmp(word, arguments->options.recovers ? "--show" : "--check") == 0) {
         arguments->options.only_shows = true;
     } else if (strcmp(word, "--help") == 0 || strcmp(word, "-h") == 0) {
         arguments->wants_help = true;
-    } else if (word[0] != '-') {
+    } else if (word[0] != '-' || word[1] == '\0') {
         read_word(arguments, word);
     } else {
         arguments->rest[arguments->rest_count++] = argv[0];
@@ -98,10 +142,26 @@ static int read_argument(struct arguments *arguments, char **argv, int left)
     return 1;
 }
 
+/* The name of a copy is the default of the setting cluster. */
+static enum config_action load_settings(struct arguments *arguments, struct config *config, char *const *environment,
+                                        struct config_errors *errors)
+{
+    static char cluster[] = "--cluster";
+    enum config_action action = config_load(config, arguments->rest_count, arguments->rest, environment, errors);
+    if (!arguments->options.is_copy || config->origins[CONFIG_KEY_cluster].source != CONFIG_DEFAULT ||
+        config->refused[CONFIG_KEY_cluster]) {
+        return action;
+    }
+    errors->count = 0;
+    arguments->rest[arguments->rest_count++] = cluster;
+    arguments->rest[arguments->rest_count++] = arguments->copy.name;
+    return config_load(config, arguments->rest_count, arguments->rest, environment, errors);
+}
+
 static bool settings_are_right(struct arguments *arguments, struct config *config, char *const *environment)
 {
     static struct config_errors errors;
-    enum config_action action = config_load(config, arguments->rest_count, arguments->rest, environment, &errors);
+    enum config_action action = load_settings(arguments, config, environment, &errors);
     for (unsigned i = 0; i < errors.count && i < CONFIG_ERRORS_MAX; i++) {
         (void)fprintf(stderr, "lockstepd: %s\n", errors.text[i]);
     }
@@ -109,8 +169,33 @@ static bool settings_are_right(struct arguments *arguments, struct config *confi
         refuse(arguments, "set node-id, cluster, data-dir and peers as for this node, for example with --config FILE");
         return false;
     }
+    if (errors.count == 0 && arguments->options.is_copy && config->cluster.id != arguments->copy.id) {
+        refuse(arguments, "the settings have cluster = %s: a copy needs its own settings, with cluster = %s", config->cluster.name,
+               arguments->copy.name);
+        return false;
+    }
     arguments->options.config = config;
     return errors.count == 0;
+}
+
+static void check_options(struct arguments *arguments)
+{
+    const struct recovery_options *options = &arguments->options;
+    if (!options->recovers && options->file == NULL) {
+        refuse(arguments, "name the backup: lockstepd restore FILE --quiet-for TIME");
+    }
+    if (options->file != NULL && strcmp(options->file, "-") == 0 && isatty(STDIN_FILENO)) {
+        refuse(arguments, "standard input is a terminal: name the backup's file, or send it through a pipe");
+    }
+    if (options->is_copy && options->recovers) {
+        refuse(arguments, "recover changes this node's own directory: make a copy with lockstepd restore FILE --copy NAME");
+    }
+    if (options->is_copy && options->ends_old_cluster) {
+        refuse(arguments, "a copy ends no cluster: use --copy or --end-old-cluster");
+    }
+    if (options->successor_is_gone && !options->recovers) {
+        refuse(arguments, "--successor-is-gone is an option of lockstepd recover");
+    }
 }
 
 static enum node_exit run(struct arguments *arguments, char *const *environment)
@@ -121,9 +206,7 @@ static enum node_exit run(struct arguments *arguments, char *const *environment)
         (void)fputs(usage, stdout);
         return fflush(stdout) == 0 ? NODE_EXIT_OK : NODE_EXIT_INTERNAL;
     }
-    if (!arguments->options.recovers && arguments->options.file == NULL) {
-        refuse(arguments, "name the backup: lockstepd restore FILE --quiet-for TIME");
-    }
+    check_options(arguments);
     if (!needs_settings && arguments->rest_count > 1) {
         refuse(arguments, "--check takes no settings such as %.200s", arguments->rest[1]);
     }
@@ -142,7 +225,7 @@ bool recovery_main(int argc, char **argv, char *const *environment, enum node_ex
         return false;
     }
     struct arguments arguments = {.options = {.recovers = recovers}};
-    arguments.rest = calloc((size_t)argc + 1, sizeof *arguments.rest);
+    arguments.rest = calloc((size_t)argc + 3, sizeof *arguments.rest);
     LOCKSTEP_ASSERT(arguments.rest != NULL);
     arguments.rest[arguments.rest_count++] = argv[0];
     for (int at = 2; at < argc;) {

@@ -163,12 +163,11 @@ struct former_state *former_state_from_directory(struct disk *disk, char *messag
         (void)snprintf(message, message_size, "the directory is new: this node was never a member of a cluster");
         return NULL;
     }
-    /* An old copy may be all that is left. But who was replaced already must not begin a third cluster beside the second. */
-    if (result != METADATA_OK ||
-        (metadata.successor_id != 0 && replica_directory_is_spent(&metadata, message, message_size))) {
+    if (result != METADATA_OK) {
         return NULL;
     }
-    struct former_state *state = create();
+    struct former_state *state = create(); /* also of an old copy, which may be all that is left */
+    state->successor_id = metadata.successor_id;
     if (!read_directory(state, disk, &metadata, message, message_size)) {
         former_state_free(state);
         return NULL;

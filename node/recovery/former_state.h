@@ -3,6 +3,7 @@
 #define LOCKSTEP_NODE_RECOVERY_FORMER_STATE_H
 
 #include "node/replica/configuration.h"
+#include "node/storage/backup_label.h"
 #include "node/storage/disk.h"
 #include "node/storage/snapshots.h"
 #include "raft_fsm/fsm.h"
@@ -13,6 +14,9 @@ struct former_state {
     struct snapshot_info info; /* of the last entry and the last configuration */
     struct replica_member members[CONFIGURATION_MEMBERS_MAX];
     unsigned members_count;
+    struct backup_label label; /* zeros: it is no backup, or has none */
+    uint64_t file_unix_ms;     /* when the backup's file was last written; 0: not known */
+    uint64_t successor_id;     /* the formation that has ended the directory; 0: none */
 };
 
 /* Read it, or nothing. Block; the caller frees what was read with former_state_free().

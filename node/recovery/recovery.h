@@ -10,7 +10,10 @@
 struct recovery_options {
     bool recovers;           /* else it restores `file` */
     bool only_shows;         /* restore --check, recover --show: change nothing */
-    const char *file;        /* the backup */
+    const char *file;        /* the backup; "-": standard input */
+    bool is_copy;            /* --copy: of the cluster that `config` names */
+    bool ends_old_cluster;
+    bool successor_is_gone;
     bool has_quiet_time;
     uint64_t quiet_ms;
     const struct config *config; /* NULL: not needed to check a file */

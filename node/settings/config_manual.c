@@ -30,6 +30,7 @@ void config_print_man(FILE *out)
     man_page_section(out, "SYNOPSIS", "");
     man_page_usage(out, "lockstepd", "[OPTION...]");
     man_page_usage(out, "lockstepd restore", "FILE --quiet-for TIME [OPTION...]");
+    man_page_usage(out, "lockstepd restore", "FILE --copy NAME [OPTION...]");
     man_page_usage(out, "lockstepd restore", "--check FILE");
     man_page_usage(out, "lockstepd recover", "--quiet-for TIME [OPTION...]");
     man_page_usage(out, "lockstepd recover", "--show [OPTION...]");

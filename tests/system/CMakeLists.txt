@@ -34,3 +34,5 @@ lockstep_command_test(system_old_copies COMMAND "${stories}/old_copies.sh" LABEL
 lockstep_command_test(system_replace COMMAND "${stories}/replace.sh" LABELS system TIMEOUT 300)
 lockstep_command_test(system_recover COMMAND "${stories}/recover.sh" LABELS system TIMEOUT 300)
 lockstep_command_test(system_load COMMAND "${stories}/load.sh" LABELS system TIMEOUT 300)
+lockstep_command_test(system_restore COMMAND "${stories}/restore_test.py" LABELS system TIMEOUT 300)
+lockstep_command_test(system_wrong_targets COMMAND "${stories}/wrong_targets_test.py" LABELS system TIMEOUT 300)

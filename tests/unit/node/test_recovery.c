@@ -12,6 +12,8 @@ enum { CLUSTER_ID = 7, FORMATION_ID = 77 };
 static const struct replica_member self = {
     .node_id = 1, .peer_address = "db1:7500", .client_address = "db1:7400", .voter = true};
 
+static const struct old_cluster gone = {.count = 0};
+
 struct directory {
     uint64_t random;
     struct simulated_disk *simulated;
@@ -88,7 +90,7 @@ static void directory_create(struct directory *directory, uint64_t seed)
 static bool recover(struct directory *directory, struct replacement *ret_replacement)
 {
     *ret_replacement = (struct replacement){
-        .disk = directory->disk, .self = &self, .quiet_ms = 5000, .unix_ms = directory->unix_ms++};
+        .disk = directory->disk, .self = &self, .old = &gone, .quiet_ms = 5000, .unix_ms = directory->unix_ms++};
     bool done = replacement_read_directory(ret_replacement) && replacement_recover(ret_replacement);
     former_state_free(ret_replacement->former);
     ret_replacement->former = NULL;
@@ -164,12 +166,12 @@ static void a_clock_that_is_behind_is_refused(void **state)
     (void)state;
     struct directory directory;
     directory_create(&directory, 1);
-    struct replacement replacement = {.disk = directory.disk, .self = &self, .unix_ms = 0};
+    struct replacement replacement = {.disk = directory.disk, .self = &self, .old = &gone, .unix_ms = 0};
     assert_true(replacement_read_directory(&replacement));
     assert_false(replacement_recover(&replacement));
     assert_non_null(strstr(replacement.message, "set the clock"));
     former_state_free(replacement.former);
-    replacement = (struct replacement){.disk = directory.disk, .self = &self, .quiet_ms = 5000, .fence_above = 5000};
+    replacement = (struct replacement){.disk = directory.disk, .self = &self, .old = &gone, .quiet_ms = 5000, .fence_above = 5000};
     assert_true(replacement_read_directory(&replacement));
     assert_true(replacement_recover(&replacement));
     former_state_free(replacement.former);
@@ -189,7 +191,12 @@ static void a_directory_that_was_replaced_is_refused(void **state)
     metadata.successor_id = FORMATION_ID + 1;
     assert_true(metadata_store(directory.disk, &metadata, message, sizeof message));
     assert_false(recover(&directory, &replacement));
-    assert_non_null(strstr(replacement.message, "restored or recovered elsewhere"));
+    assert_non_null(strstr(replacement.message, "restored or recovered elsewhere, as formation 78,"));
+    replacement = (struct replacement){
+        .disk = directory.disk, .self = &self, .old = &gone, .quiet_ms = 5000, .unix_ms = UNIX_MS, .successor_is_gone = true};
+    assert_true(replacement_read_directory(&replacement) && replacement_recover(&replacement));
+    former_state_free(replacement.former);
+    check_recovered(&directory);
     simulated_disk_free(directory.simulated);
 }
 
@@ -198,7 +205,7 @@ static void a_restore_needs_an_empty_directory(void **state)
     (void)state;
     struct directory directory;
     directory_create(&directory, 1);
-    struct replacement replacement = {.disk = directory.disk, .self = &self, .unix_ms = UNIX_MS};
+    struct replacement replacement = {.disk = directory.disk, .self = &self, .old = &gone, .unix_ms = UNIX_MS};
     assert_true(replacement_read_directory(&replacement));
     assert_false(replacement_restore(&replacement));
     assert_non_null(strstr(replacement.message, "not empty"));
@@ -206,6 +213,26 @@ static void a_restore_needs_an_empty_directory(void **state)
     assert_true(replacement_restore(&replacement));
     former_state_free(replacement.former);
     simulated_disk_free(directory.simulated);
+}
+
+static void every_damage_to_a_label_is_noticed(void **state)
+{
+    (void)state;
+    uint8_t bytes[BACKUP_LABEL_BYTES_MAX];
+    struct backup_label label = {.unix_ms = UNIX_MS, .cluster_name = "example"};
+    size_t size = backup_label_encode(&label, bytes);
+    for (size_t bit = 0; bit < 8 * size; bit++) {
+        bytes[bit / 8] ^= (uint8_t)(1 << bit % 8);
+        assert_false(backup_label_decode(bytes, size, &label));
+        bytes[bit / 8] ^= (uint8_t)(1 << bit % 8);
+        assert_false(backup_label_decode(bytes, bit / 8, &label));
+    }
+    label = (struct backup_label){0};
+    assert_true(backup_label_decode(bytes, size, &label));
+    assert_string_equal(label.cluster_name, "example");
+    assert_int_equal(label.unix_ms, UNIX_MS);
+    label.cluster_name[0] = '\033';
+    assert_false(backup_label_decode(bytes, backup_label_encode(&label, bytes), &label));
 }
 
 int main(void)
@@ -216,6 +243,7 @@ int main(void)
         cmocka_unit_test(a_clock_that_is_behind_is_refused),
         cmocka_unit_test(a_directory_that_was_replaced_is_refused),
         cmocka_unit_test(a_restore_needs_an_empty_directory),
+        cmocka_unit_test(every_damage_to_a_label_is_noticed),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
