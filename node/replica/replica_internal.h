@@ -517,7 +517,6 @@ const struct replica_server *replica_newest_server(const struct replica *replica
 bool replica_is_superseded(const struct replica *replica, const struct replica_server *server);
 /* The incarnation by which a peer is known for good; 0: this node has not formed the cluster with it. */
 uint64_t replica_known_incarnation(const struct replica *replica, uint64_t node_id);
-uint64_t replica_formation_id(const struct replica *replica);
 /* Whether a speaker belongs to this node's formation. A founder may have introduced itself before that had an id. */
 bool replica_is_of_formation(const struct replica *replica, uint64_t node_id, const struct replica_speaker *speaker);
 /* Whether the frames of a speaker count under this node-id. */

@@ -125,11 +125,6 @@ uint64_t replica_known_incarnation(const struct replica *replica, uint64_t node_
     return 0;
 }
 
-uint64_t replica_formation_id(const struct replica *replica)
-{
-    return replica->metadata.formation_id;
-}
-
 static bool is_committed(const struct replica *replica, uint64_t raft_id)
 {
     struct raft_configuration configuration;
