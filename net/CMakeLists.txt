@@ -1,7 +1,7 @@
 # TCP connections on a libuv loop, plain or with TLS 1.3: for clients, peers and the library.
 lockstep_library(lockstep_stream
-    SOURCES acceptor.c client_hello.c node_uri.c pending.c socket_ring.c stream.c stream_batch.c
-            stream_handshake.c stream_pending.c stream_worker.c
+    SOURCES acceptor.c client_hello.c dialer.c node_uri.c pending.c socket_ring.c stream.c
+            stream_batch.c stream_handshake.c stream_pending.c stream_worker.c
             tls_certificate.c tls_credentials.c tls_session.c
     PUBLIC_LINK lockstep_common lockstep_openssl PkgConfig::uv
     PRIVATE_LINK PkgConfig::xxhash pthread ${CMAKE_DL_LIBS})
