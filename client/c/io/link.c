@@ -1,4 +1,4 @@
-/* Owns the stream: resolves, connects, reads, writes. One link is one attempt at one endpoint; the core makes another when
+/* Owns the stream: dials, reads, writes. One link is one attempt at one endpoint; the core makes another when
  * this one ends. A link that was dropped lives on by itself until libuv has called everything back.
  *
  * A rival is a link beside the driver's. The core hears only its first bytes, and nothing of its end. */
@@ -11,8 +11,8 @@
 
 #include "client/c/io/driver.h"
 #include "common/assert.h"
+#include "net/dialer.h"
 #include "net/node_uri.h"
-#include "net/stream.h"
 
 enum { USER_TIMEOUT_MS_MIN = 100, HANDSHAKES_AT_ONCE = 64 };
 /* What a link adds to driver.fruitless, and from where on a name's addresses are doubted. */
@@ -26,13 +26,8 @@ struct link {
     bool connected;
     bool heard;   /* something came, */
     bool led;     /* from a node that leads */
-    bool resolving;
     struct stream_group *buffers; /* its own, if the driver shares none */
-    struct stream *stream; /* open or closing; else NULL */
-    uv_getaddrinfo_t resolve;
-    struct addrinfo *found; /* by name: the addresses, */
-    struct addrinfo *first; /* the one that was tried first, */
-    struct addrinfo *next;  /* and the one to try next; NULL: all were */
+    struct dialer *dialer;        /* open or closing; else NULL */
 };
 
 /* Of this process. Thousands of clients that start together are all slow, and would run out of descriptors. */
@@ -43,11 +38,10 @@ enum { PROCESS_RIVALS_MAX = 2 * LSC_RIVALS_MAX };
 
 static void link_free_if_done(struct link *link)
 {
-    if (link->current || link->stream != NULL || link->resolving) {
+    if (link->current || link->dialer != NULL) {
         return;
     }
     struct driver *driver = link->driver;
-    uv_freeaddrinfo(link->found);
     stream_group_free(link->buffers);
     free(link);
     driver->links--;
@@ -66,11 +60,8 @@ static void link_close(struct link *link)
 {
     leave_race(link);
     link->current = false;
-    if (link->resolving) {
-        (void)uv_cancel((uv_req_t *)&link->resolve); /* too late for that is fine: its callback comes in any case */
-    }
-    if (link->stream != NULL) {
-        stream_close(link->stream);
+    if (link->dialer != NULL) {
+        dialer_close(link->dialer);
     }
     link_free_if_done(link);
 }
@@ -170,9 +161,7 @@ static void on_failed(void *ctx, int error, const char *why)
     struct link *link = ctx;
     struct driver *driver = link->driver;
     (void)pthread_mutex_lock(&driver->mutex);
-    if (!link->connected && link->next != NULL) {
-        stream_close(link->stream); /* on_closed() tries the next address */
-    } else if (error == STREAM_ERROR_MODE) {
+    if (error == STREAM_ERROR_MODE) {
         link_end(link, LOCKSTEP_UNSUPPORTED, "it does not use TLS: set tls on the node, or connect without an identity");
     } else {
         link_end(link, error == STREAM_ERROR_CERTIFICATE ? LOCKSTEP_DENIED : LOCKSTEP_UNREACHABLE, why);
@@ -183,47 +172,21 @@ static void on_failed(void *ctx, int error, const char *why)
 
 /* ---- connecting ---- */
 
-static void link_connect(struct link *link, const struct sockaddr *address);
-
 /* The resolver's order is kept, until an attempt has heard nobody: if the first address swallows what is sent to it, or is that of
  * a process which is stopped, the core's patience ends before the second has its turn, and so it would every time. One that
  * answers and knows no leader may be in the midst of an election; if that lasts, it may be alone, and the others be well. */
-static struct addrinfo *choose_first(const struct link *link)
+static unsigned choose_first(const struct driver *driver)
 {
-    unsigned count = 0;
-    for (const struct addrinfo *at = link->found; at != NULL; at = at->ai_next) {
-        count++;
-    }
-    struct addrinfo *first = link->found;
-    bool doubted = link->driver->fruitless >= FRUITLESS_DOUBT;
-    unsigned skip = doubted ? (unsigned)(driver_random() % count) : 0;
-    for (; skip > 0; skip--) {
-        first = first->ai_next;
-    }
-    return first;
+    return driver->fruitless >= FRUITLESS_DOUBT ? (unsigned)driver_random() : 0;
 }
 
-/* The address after `at`, all around; NULL: it was the last. */
-static struct addrinfo *address_after(const struct link *link, const struct addrinfo *at)
-{
-    struct addrinfo *next = at->ai_next == NULL ? link->found : at->ai_next;
-    return next == link->first ? NULL : next;
-}
-
-/* The link was dropped, or one of its addresses has failed: then on to the next. */
 static void on_closed(void *ctx)
 {
     struct link *link = ctx;
     struct driver *driver = link->driver;
     (void)pthread_mutex_lock(&driver->mutex);
-    link->stream = NULL;
-    if (link_is_heard(link) && link->next != NULL) {
-        const struct sockaddr *address = link->next->ai_addr;
-        link->next = address_after(link, link->next);
-        link_connect(link, address);
-    } else {
-        link_free_if_done(link); /* if it was not dropped yet, link_drop() does it */
-    }
+    link->dialer = NULL;
+    link_free_if_done(link);
     (void)pthread_mutex_unlock(&driver->mutex);
     driver_turn(driver);
 }
@@ -233,7 +196,7 @@ static void set_socket_options(struct link *link)
     uint64_t third_ms = link->driver->options.config.session_ttl_ms / 3;
     unsigned timeout_ms = third_ms > USER_TIMEOUT_MS_MIN ? (unsigned)third_ms : USER_TIMEOUT_MS_MIN;
     /* Heartbeats find a dead peer sooner; this frees the socket of one that nobody waits for. */
-    (void)setsockopt(stream_socket(link->stream), IPPROTO_TCP, TCP_USER_TIMEOUT, &timeout_ms, sizeof(timeout_ms));
+    (void)setsockopt(stream_socket(dialer_stream(link->dialer)), IPPROTO_TCP, TCP_USER_TIMEOUT, &timeout_ms, sizeof(timeout_ms));
 }
 
 static void greet(struct link *link)
@@ -246,7 +209,7 @@ static void greet(struct link *link)
     struct proto_buffer hello;
     proto_buffer_init(&hello, PROTO_REQUEST_BODY_BYTES_MAX);
     lsc_core_hello(driver->core, &hello);
-    if (hello.failed || stream_write(link->stream, hello.data, hello.size) < 0) {
+    if (hello.failed || stream_write(dialer_stream(link->dialer), hello.data, hello.size) < 0) {
         link_close(link);
     }
     proto_buffer_done(&hello);
@@ -256,7 +219,7 @@ static void on_opened(void *ctx)
 {
     struct link *link = ctx;
     struct driver *driver = link->driver;
-    const char *names = stream_names(link->stream);
+    const char *names = stream_names(dialer_stream(link->dialer));
     char why[DETAIL_BYTES];
     (void)pthread_mutex_lock(&driver->mutex);
     LOCKSTEP_ASSERT(names != NULL || driver->password[0] == '\0'); /* driver D5 */
@@ -274,7 +237,7 @@ static void on_opened(void *ctx)
     driver_turn(driver);
 }
 
-static void link_connect(struct link *link, const struct sockaddr *address)
+static void link_dial(struct link *link, const char *host, uint16_t port)
 {
     static const struct stream_events events = {
         .opened = on_opened, .received = on_received, .failed = on_failed, .closed = on_closed, .is_inherited = is_inherited};
@@ -288,54 +251,14 @@ static void link_connect(struct link *link, const struct sockaddr *address)
         link->buffers = stream_group_create(driver->loop, STREAM_READ_BYTES_MIN);
     }
     struct stream_group *group = driver->batch != NULL ? shared_batch_group(driver->batch) : link->buffers;
-    link->stream = group == NULL ? NULL : stream_create(group, &security, &events, link);
+    link->dialer = group == NULL ? NULL : dialer_create(group, &security, &events, link);
     tls_credentials_unref(security.credentials);
-    if (link->stream == NULL) {
+    if (link->dialer == NULL) {
         link_fail(link, "no memory");
         return;
     }
-    int error = stream_connect(link->stream, address);
-    if (error < 0 && link->next != NULL) {
-        stream_close(link->stream); /* no route to it, perhaps; the others may have one */
-    } else if (error < 0) {
-        link_fail(link, uv_strerror(error));
-    }
-}
-
-static void on_resolved(uv_getaddrinfo_t *request, int status, struct addrinfo *found)
-{
-    struct link *link = request->data;
-    struct driver *driver = link->driver;
-    (void)pthread_mutex_lock(&driver->mutex);
-    link->resolving = false;
-    link->found = found;
-    if (!link_is_heard(link)) {
-        link_free_if_done(link);
-    } else if (status < 0 || found == NULL) {
-        link_fail(link, status < 0 ? uv_strerror(status) : "the name has no address");
-    } else {
-        link->first = choose_first(link);
-        link->next = address_after(link, link->first);
-        link_connect(link, link->first->ai_addr);
-    }
-    (void)pthread_mutex_unlock(&driver->mutex);
-    driver_turn(driver);
-}
-
-static void link_resolve(struct link *link, const char *host, uint16_t port)
-{
-    struct sockaddr_storage address = {0};
-    struct addrinfo hints = {.ai_family = AF_UNSPEC, .ai_socktype = SOCK_STREAM};
-    char service[8];
-    if (uv_ip4_addr(host, port, (struct sockaddr_in *)&address) == 0 ||
-        uv_ip6_addr(host, port, (struct sockaddr_in6 *)&address) == 0) {
-        link_connect(link, (const struct sockaddr *)&address);
-        return;
-    }
-    (void)snprintf(service, sizeof(service), "%u", port);
-    link->resolve.data = link;
-    int error = uv_getaddrinfo(link->driver->loop, &link->resolve, on_resolved, host, service, &hints);
-    link->resolving = error == 0;
+    const struct dial_target target = {.host = host, .port = port, .first = choose_first(driver)};
+    int error = dialer_start(link->dialer, &target);
     if (error < 0) {
         link_fail(link, uv_strerror(error));
     }
@@ -355,7 +278,7 @@ static void link_open(struct driver *driver)
     link->current = true;
     driver->link = link;
     driver->links++;
-    link_resolve(link, host, port);
+    link_dial(link, host, port);
 }
 
 /* ---- on behalf of the core ---- */
@@ -370,7 +293,7 @@ static void open_rival(struct driver *driver, const char *address)
         LIST_INSERT_HEAD(&driver->rivals, link, in_rivals);
         atomic_fetch_add(&rivals_count, 1);
         driver->links++;
-        link_resolve(link, host, port);
+        link_dial(link, host, port);
     }
 }
 
@@ -382,7 +305,7 @@ bool link_race(struct driver *driver, const char *const *addresses, unsigned cou
         return false;
     }
     /* A slow TLS handshake is a sign of load, not of distance, and more of them would add to it. */
-    if (driver->identity != NULL && (link->stream == NULL || !stream_is_connecting(link->stream))) {
+    if (driver->identity != NULL && (dialer_is_resolving(link->dialer) || !stream_is_connecting(dialer_stream(link->dialer)))) {
         return false;
     }
     for (unsigned i = 0; i < count; i++) {
@@ -420,7 +343,7 @@ void link_carry_out(struct driver *driver)
             LOCKSTEP_ASSERT(driver->link == NULL);
             link_open(driver);
         } else if (driver->out.size > 0 && driver->link != NULL && driver->link->connected) {
-            int error = stream_write(driver->link->stream, driver->out.data, driver->out.size);
+            int error = stream_write(dialer_stream(driver->link->dialer), driver->out.data, driver->out.size);
             proto_buffer_clear(&driver->out);
             if (error < 0) {
                 link_fail(driver->link, uv_strerror(error));
