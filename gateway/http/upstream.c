@@ -12,7 +12,7 @@
 #include <sys/queue.h>
 
 #include "common/assert.h"
-#include "net/stream.h"
+#include "net/dialer.h"
 #include "protocol/decode.h"
 #include "protocol/encode.h"
 #include "protocol/frame.h"
@@ -36,10 +36,8 @@ struct upstream {
     uv_loop_t *loop;
     struct upstream_options options;
     enum state state;
-    uv_getaddrinfo_t lookup;
-    struct addrinfo *addresses;
-    const struct addrinfo *untried; /* while it connects */
     struct stream_group *streams;
+    struct dialer *dialer; /* NULL if the connection was passed in */
     struct stream *stream;
     uv_timer_t heartbeat;
     uv_timer_t timeout;
@@ -55,8 +53,6 @@ struct upstream {
     struct proto_metrics_reply report;
     struct proto_buffer report_bytes;
 };
-
-static void connect_next(struct upstream *upstream);
 
 /* ---- results ---- */
 
@@ -108,10 +104,13 @@ static void publish_report(struct upstream *upstream, const struct proto_metrics
 
 static void close_stream(struct upstream *upstream)
 {
-    if (upstream->stream != NULL) {
+    if (upstream->dialer != NULL) {
+        dialer_close(upstream->dialer);
+    } else if (upstream->stream != NULL) {
         stream_close(upstream->stream);
-        upstream->stream = NULL;
     }
+    upstream->dialer = NULL;
+    upstream->stream = NULL;
     proto_buffer_clear(&upstream->input);
     upstream->state = DOWN;
 }
@@ -181,7 +180,6 @@ static void greet(struct upstream *upstream)
         .version_min = VERSION, .version_max = VERSION, .agent = {agent, sizeof(agent) - 1}};
     size_t begin = proto_frame_begin(&upstream->output);
     proto_encode_hello_request(&upstream->output, &hello);
-    upstream->untried = NULL;
     send_frame(upstream, begin);
 }
 
@@ -276,19 +274,15 @@ static void on_opened(void *ctx)
 {
     struct upstream *upstream = ctx;
     if (upstream->options.fd < 0) { /* a socket that was passed in opens with the node's answer */
+        upstream->stream = dialer_stream(upstream->dialer);
         greet(upstream);
     }
 }
 
 static void on_failed(void *ctx, int error, const char *why)
 {
-    struct upstream *upstream = ctx;
     (void)error;
-    if (upstream->untried != NULL) {
-        connect_next(upstream);
-    } else {
-        disconnect(upstream, why);
-    }
+    disconnect(ctx, why);
 }
 
 static void on_closed(void *ctx)
@@ -296,53 +290,24 @@ static void on_closed(void *ctx)
     (void)ctx; /* the upstream outlives its streams */
 }
 
-static void create_stream(struct upstream *upstream)
+static const struct stream_events events = {
+    .opened = on_opened, .received = on_received, .failed = on_failed, .closed = on_closed};
+
+static void on_resolved(void *ctx)
 {
-    static const struct stream_events events = {
-        .opened = on_opened, .received = on_received, .failed = on_failed, .closed = on_closed};
-    close_stream(upstream);
-    upstream->stream = stream_create(upstream->streams, NULL, &events, upstream);
-    LOCKSTEP_ASSERT(upstream->stream != NULL);
+    struct upstream *upstream = ctx;
     upstream->state = GREETING;
 }
 
-static void connect_next(struct upstream *upstream)
+static void dial(struct upstream *upstream)
 {
-    int error = UV_EAI_NODATA;
-    while (error != 0 && upstream->untried != NULL) {
-        create_stream(upstream);
-        error = stream_connect(upstream->stream, upstream->untried->ai_addr);
-        upstream->untried = upstream->untried->ai_next;
-    }
-    if (error != 0) {
-        disconnect(upstream, uv_strerror(error));
-    }
-}
-
-static void on_resolved(uv_getaddrinfo_t *lookup, int status, struct addrinfo *addresses)
-{
-    struct upstream *upstream = lookup->data;
-    uv_freeaddrinfo(upstream->addresses);
-    upstream->addresses = addresses;
-    upstream->untried = addresses;
-    if (upstream->state != RESOLVING) {
-        return; /* closed meanwhile */
-    }
-    if (status != 0) {
-        disconnect(upstream, uv_strerror(status));
-    } else {
-        connect_next(upstream);
-    }
-}
-
-static void resolve(struct upstream *upstream)
-{
-    const struct addrinfo hints = {.ai_socktype = SOCK_STREAM, .ai_flags = AI_NUMERICSERV};
-    char port[8];
-    (void)snprintf(port, sizeof(port), "%u", upstream->options.address.port);
+    const struct host_port *address = &upstream->options.address;
+    const struct dial_target target = {
+        .host = address->host, .port = address->port, .resolved = on_resolved};
     upstream->state = RESOLVING;
-    int error = uv_getaddrinfo(upstream->loop, &upstream->lookup, on_resolved,
-                               upstream->options.address.host, port, &hints);
+    upstream->dialer = dialer_create(upstream->streams, NULL, &events, upstream);
+    LOCKSTEP_ASSERT(upstream->dialer != NULL);
+    int error = dialer_start(upstream->dialer, &target);
     if (error != 0) {
         disconnect(upstream, uv_strerror(error));
     }
@@ -368,7 +333,7 @@ void upstream_report(struct http_request *request, upstream_report_cb respond)
     if (!fresh && upstream->state == IDLE) {
         ask(upstream, PROTO_NODE_METRICS);
     } else if (!fresh && upstream->state == DOWN && upstream->options.fd < 0) {
-        resolve(upstream);
+        dial(upstream);
     }
     if (fresh || upstream->state == DOWN) {
         answer(upstream, request, respond);
@@ -397,7 +362,6 @@ struct upstream *upstream_create(uv_loop_t *loop, const struct upstream_options 
     LOCKSTEP_ASSERT(error == 0 && upstream->streams != NULL);
     upstream->heartbeat.data = upstream;
     upstream->timeout.data = upstream;
-    upstream->lookup.data = upstream;
     TAILQ_INIT(&upstream->waiters);
     proto_buffer_init(&upstream->input, (size_t)2 * PROTO_FRAME_BODY_BYTES_MAX);
     proto_buffer_init(&upstream->output, PROTO_REQUEST_BODY_BYTES_MAX);
@@ -406,7 +370,9 @@ struct upstream *upstream_create(uv_loop_t *loop, const struct upstream_options 
     if (options->fd < 0) {
         return upstream;
     }
-    create_stream(upstream);
+    upstream->state = GREETING;
+    upstream->stream = stream_create(upstream->streams, NULL, &events, upstream);
+    LOCKSTEP_ASSERT(upstream->stream != NULL);
     error = stream_adopt(upstream->stream, options->fd);
     if (error != 0) {
         disconnect(upstream, uv_strerror(error));
@@ -426,7 +392,6 @@ void upstream_close(struct upstream *upstream)
 
 void upstream_free(struct upstream *upstream)
 {
-    uv_freeaddrinfo(upstream->addresses);
     stream_group_free(upstream->streams);
     proto_buffer_done(&upstream->input);
     proto_buffer_done(&upstream->output);
