@@ -106,14 +106,41 @@ enum stream_mode peer_tls_mode(const struct peer_link *link)
     return link->options.security != NULL ? link->options.security->mode : STREAM_PLAIN;
 }
 
-struct stream *peer_stream_create(struct peer_link *link, enum stream_mode mode, const struct stream_events *events, void *ctx)
+static struct stream_security security_for(const struct peer_link *link, enum stream_mode mode)
 {
     struct stream_security security = link->options.security != NULL ? *link->options.security : (struct stream_security){0};
     security.mode = mode;
     security.urgent = true; /* an election must not wait for the handshakes of clients */
+    return security;
+}
+
+struct stream *peer_stream_create(struct peer_link *link, enum stream_mode mode, const struct stream_events *events, void *ctx)
+{
+    const struct stream_security security = security_for(link, mode);
     struct stream *stream = stream_create(link->streams, &security, events, ctx);
     LOCKSTEP_ASSERT(stream != NULL);
     return stream;
+}
+
+struct dialer *peer_dialer_create(struct peer_link *link, bool with_tls, const struct stream_events *events, void *ctx)
+{
+    const struct stream_security security = security_for(link, with_tls ? STREAM_TLS : STREAM_PLAIN);
+    struct dialer *dialer = dialer_create(link->streams, &security, events, ctx);
+    LOCKSTEP_ASSERT(dialer != NULL);
+    return dialer;
+}
+
+int peer_dial(struct dialer *dialer, const char *address, unsigned first, void (*resolved)(void *ctx))
+{
+    char host[PEER_ADDRESS_BYTES_MAX + 1], port[16];
+    char *end = NULL;
+    if (!peer_address_split(address, host, sizeof host, port, sizeof port)) {
+        return UV_EINVAL;
+    }
+    unsigned long number = strtoul(port, &end, 10);
+    const struct dial_target target = {
+        .host = host, .port = (uint16_t)number, .first = first, .only_first = true, .resolved = resolved};
+    return *end != 0 || number > UINT16_MAX ? UV_EINVAL : dialer_start(dialer, &target);
 }
 
 bool peer_is_certified(const struct peer_link *link, const struct stream *stream, uint64_t node_id)

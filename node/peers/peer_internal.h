@@ -41,6 +41,7 @@
 #include "common/assert.h"
 #include "common/buffer.h"
 #include "net/acceptor.h"
+#include "net/dialer.h"
 #include "node/peers/peer_relay.h"
 
 enum {
@@ -107,12 +108,11 @@ struct peer_out {
     bool refused;         /* the last one because nobody listens there */
     bool forgotten;       /* set_peer(NULL): goes when its handles are closed */
     bool address_changed;
-    unsigned handles;     /* open or closing, requests under way included */
+    unsigned handles;     /* open or closing, dialers included */
     uv_timer_t timer;     /* retry, or the time limit of an attempt */
     bool plain_next;      /* P6 */
     bool with_tls;        /* the present attempt */
-    struct stream *stream; /* of the present attempt; an old one closes by itself */
-    uint64_t attempt;     /* names it for callbacks that come late */
+    struct dialer *dialer; /* of the present attempt; an old one closes by itself */
     unsigned choice;      /* of the addresses that its name stands for, counted all around */
     struct sockaddr_storage tried;  /* the one of the present attempt, or of the last, */
     struct sockaddr_storage was_up; /* and of the last stream that was up */
@@ -190,6 +190,10 @@ struct peer_out *peer_out_find(const struct peer_link *link, uint64_t peer_id);
 /* This node's setting: off, accept (STREAM_EITHER) or require. */
 enum stream_mode peer_tls_mode(const struct peer_link *link);
 struct stream *peer_stream_create(struct peer_link *link, enum stream_mode mode, const struct stream_events *events, void *ctx);
+struct dialer *peer_dialer_create(struct peer_link *link, bool with_tls, const struct stream_events *events, void *ctx);
+/* Try one address of "host:port" or "[v6]:port"; the arguments are as in struct dial_target.
+ * @return as dialer_start(); UV_EINVAL if `address` has another form. */
+int peer_dial(struct dialer *dialer, const char *address, unsigned first, void (*resolved)(void *ctx));
 /* P5. A plain stream passes. */
 bool peer_is_certified(const struct peer_link *link, const struct stream *stream, uint64_t node_id);
 /* P6: whether a plain attempt follows a handshake that ended with `error`. */

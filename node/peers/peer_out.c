@@ -162,11 +162,10 @@ static void out_end(struct peer_out *out, const char *reason, int error, const c
         out->tries = uv_now(link->loop) - out->up_ms >= PEER_LIVED_MS ? 0 : out->tries;
     }
     out->refused = out->lost && error == UV_ECONNREFUSED && out_is_where_it_was(out);
-    if (out->stream != NULL) {
-        stream_close(out->stream);
-        out->stream = NULL;
+    if (out->dialer != NULL) {
+        dialer_close(out->dialer);
+        out->dialer = NULL;
     }
-    out->attempt++;
     out->state = OUT_IDLE;
     out->up_told = false;
     queue_empty(out);
@@ -244,10 +243,10 @@ static void out_flush(void *ctx)
 {
     struct peer_out *out = ctx;
     uv_buf_t bufs[PEER_WRITE_BUFS];
-    while (out->first != NULL && out->state == OUT_UP && stream_unsent(out->stream) == 0) {
+    while (out->first != NULL && out->state == OUT_UP && stream_unsent(dialer_stream(out->dialer)) == 0) {
         size_t size;
         unsigned count = queue_gather(out, bufs, &size);
-        int error = stream_write_parts(out->stream, bufs, count);
+        int error = stream_write_parts(dialer_stream(out->dialer), bufs, count);
         if (error != 0) {
             out_fail(out, "connection lost while writing", error);
             return;
@@ -336,7 +335,7 @@ static void out_heard(struct peer_out *out)
 static void out_received(void *ctx, const uint8_t *data, size_t size)
 {
     struct peer_out *out = ctx;
-    while (size > 0 && out->stream != NULL) {
+    while (size > 0 && out->dialer != NULL) {
         size_t room = (out->state == OUT_UP ? sizeof out->heard : PEER_HELLO_BYTES) - out->heard_size;
         size_t taken = size < room ? size : room;
         LOCKSTEP_ASSERT(taken > 0);
@@ -351,7 +350,9 @@ static void out_received(void *ctx, const uint8_t *data, size_t size)
 static void out_failed(void *ctx, int error, const char *why)
 {
     struct peer_out *out = ctx;
-    if (out->state == OUT_CONNECTING && out->with_tls && peer_may_try_plain(out->owner, error)) {
+    if (out->state == OUT_RESOLVING) {
+        out_fail(out, "its address cannot be resolved", error);
+    } else if (out->state == OUT_CONNECTING && out->with_tls && peer_may_try_plain(out->owner, error)) {
         out->plain_next = true;
         out_fail(out, NULL, 0);
     } else if (stream_error_is_tls(error)) {
@@ -366,8 +367,8 @@ static void out_failed(void *ctx, int error, const char *why)
 static void out_greet(void *ctx)
 {
     struct peer_out *out = ctx;
-    if (!peer_is_certified(out->owner, out->stream, out->peer_id)) {
-        out_end(out, "its certificate does not name this cluster and its node id", 0, stream_names(out->stream));
+    if (!peer_is_certified(out->owner, dialer_stream(out->dialer), out->peer_id)) {
+        out_end(out, "its certificate does not name this cluster and its node id", 0, stream_names(dialer_stream(out->dialer)));
         return;
     }
     uint8_t bytes[PEER_HELLO_BYTES];
@@ -379,10 +380,10 @@ static void out_greet(void *ctx)
         .verdict = LINK_PROTOCOL_NEWEST,
     };
     peer_hello_encode(&hello, bytes);
-    peer_tune_out(out->owner, out->stream);
+    peer_tune_out(out->owner, dialer_stream(out->dialer));
     out->state = OUT_GREETING;
     out->heard_size = 0;
-    int rv = stream_write(out->stream, bytes, sizeof bytes);
+    int rv = stream_write(dialer_stream(out->dialer), bytes, sizeof bytes);
     if (rv != 0) {
         out_fail(out, "cannot send the hello message", rv);
     }
@@ -390,79 +391,29 @@ static void out_greet(void *ctx)
 
 /* ---- connecting ---- */
 
-struct out_request {
-    uv_getaddrinfo_t resolve;
-    struct peer_out *out;
-    uint64_t attempt;
-};
-
-static struct out_request *request_create(struct peer_out *out)
+static void out_resolved(void *ctx)
 {
-    struct out_request *request = calloc(1, sizeof *request);
-    LOCKSTEP_ASSERT(request != NULL);
-    request->out = out;
-    request->attempt = out->attempt;
-    out->handles++;
-    return request;
-}
-
-/* @return the peer's object if the request is of the present attempt, else NULL. */
-static struct peer_out *request_end(struct out_request *request)
-{
-    struct peer_out *out = request->out;
-    bool present = request->attempt == out->attempt && !out->forgotten;
-    free(request);
-    out->handles--;
-    if (!present) {
-        out_free_if_done(out);
-    }
-    return present ? out : NULL;
-}
-
-static void out_connect(struct peer_out *out, const struct addrinfo *address)
-{
-    static const struct stream_events events = {
-        .opened = out_greet, .received = out_received, .drained = out_flush, .failed = out_failed, .closed = out_stream_closed};
+    struct peer_out *out = ctx;
     (void)uv_timer_start(&out->timer, out_time_limit, out->owner->options.connect_timeout_ms, 0);
-    memset(&out->tried, 0, sizeof out->tried);
-    memcpy(&out->tried, address->ai_addr, address->ai_addrlen);
-    out->stream = peer_stream_create(out->owner, out->with_tls ? STREAM_TLS : STREAM_PLAIN, &events, out);
-    out->handles++;
+    out->tried = *dialer_address(out->dialer);
     out->state = OUT_CONNECTING;
-    int rv = stream_connect(out->stream, address->ai_addr);
-    if (rv != 0) {
-        out_fail(out, "cannot connect", rv);
-    }
-}
-
-static void out_resolved(uv_getaddrinfo_t *resolve, int status, struct addrinfo *found)
-{
-    struct peer_out *out = request_end((struct out_request *)resolve);
-    if (out != NULL && status == 0) {
-        out_connect(out, peer_address_choose(found, out->choice));
-    } else if (out != NULL) {
-        out_fail(out, "its address cannot be resolved", status);
-    }
-    uv_freeaddrinfo(found);
 }
 
 static void out_attempt(uv_timer_t *timer)
 {
+    static const struct stream_events events = {
+        .opened = out_greet, .received = out_received, .drained = out_flush, .failed = out_failed, .closed = out_stream_closed};
     struct peer_out *out = timer->data;
-    char host[PEER_ADDRESS_BYTES_MAX + 1], port[16];
-    struct addrinfo hints = {.ai_family = AF_UNSPEC, .ai_socktype = SOCK_STREAM};
     out->with_tls = peer_tls_mode(out->owner) != STREAM_PLAIN && !out->plain_next;
     out->plain_next = false;
-    if (!peer_address_split(out->address, host, sizeof host, port, sizeof port)) {
-        out_fail(out, "its address is not of the form host:port", 0);
-        return;
-    }
     out->state = OUT_RESOLVING;
-    struct out_request *request = request_create(out);
-    int rv = uv_getaddrinfo(out->owner->loop, &request->resolve, out_resolved, host, port, &hints);
-    if (rv != 0) {
-        (void)request_end(request);
-        out_fail(out, "its address cannot be resolved", rv);
+    out->dialer = peer_dialer_create(out->owner, out->with_tls, &events, out);
+    out->handles++;
+    int rv = peer_dial(out->dialer, out->address, out->choice, out_resolved);
+    if (rv == UV_EINVAL && out->state == OUT_RESOLVING) {
+        out_fail(out, "its address is not of the form host:port", 0);
+    } else if (rv != 0) {
+        out_failed(out, rv, uv_strerror(rv));
     }
 }
 
