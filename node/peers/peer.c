@@ -199,18 +199,6 @@ bool peer_address_split(const char *address, char *ret_host, size_t host_size, c
     return true;
 }
 
-const struct addrinfo *peer_address_choose(const struct addrinfo *found, unsigned choice)
-{
-    unsigned count = 0;
-    for (const struct addrinfo *at = found; at != NULL; at = at->ai_next) {
-        count++;
-    }
-    for (unsigned skip = choice % count; skip > 0; skip--) {
-        found = found->ai_next;
-    }
-    return found;
-}
-
 /* ---- the seam ---- */
 
 static void link_idle(uv_idle_t *idle)

@@ -204,8 +204,6 @@ void peer_tune_out(const struct peer_link *link, const struct stream *stream);
 void peer_tune_in(const struct stream *stream);
 /* "host:port" or "[v6]:port" in two. */
 bool peer_address_split(const char *address, char *ret_host, size_t host_size, char *ret_port, size_t port_size);
-/* The address that an attempt tries: in the resolver's order, all around. */
-const struct addrinfo *peer_address_choose(const struct addrinfo *found, unsigned choice);
 /* Something is queued: the loop must not wait before it has written it. */
 void peer_link_wake(struct peer_link *link);
 /* After anything was freed: the end of the link, when it closes and nothing is left. */

@@ -35,20 +35,15 @@ struct target {
 struct peer_notices {
     struct peer_link *owner;
     uv_timer_t timer;
-    bool timer_closed;
-    bool ended; /* goes when its timer is closed, and no name is looked up */
     bool looking_up;
-    uv_getaddrinfo_t lookup;
-    struct target *looked_up;
     unsigned count;
     struct target targets[];
 };
 
 /* Outlives its target until libuv has closed it. */
 struct notice_stream {
-    struct stream *stream;
+    struct dialer *dialer;
     struct peer_link *link;
-    struct sockaddr_storage address;
     bool in_handshake;
     struct target *target;
     bool sent;
@@ -64,20 +59,12 @@ static void handle_gone(struct peer_link *link)
     peer_link_free_if_empty(link);
 }
 
-static void notices_free_if_done(struct peer_notices *notices)
-{
-    if (notices->ended && notices->timer_closed && !notices->looking_up) {
-        struct peer_link *link = notices->owner;
-        free(notices);
-        handle_gone(link);
-    }
-}
-
 static void on_timer_closed(uv_handle_t *handle)
 {
     struct peer_notices *notices = handle->data;
-    notices->timer_closed = true;
-    notices_free_if_done(notices);
+    struct peer_link *link = notices->owner;
+    free(notices);
+    handle_gone(link);
 }
 
 static void on_stream_closed(void *ctx)
@@ -94,13 +81,14 @@ static void stream_end(struct target *target)
     if (stream != NULL) {
         target->stream = NULL;
         target->reached = target->reached || stream->sent;
-        stream_close(stream->stream);
+        dialer_close(stream->dialer);
     }
 }
 
 /* ---- a stream ---- */
 
-static void connect_to(struct peer_link *link, struct target *target, const struct sockaddr_storage *address, bool with_tls);
+static struct dialer *stream_begin(struct peer_link *link, struct target *target, bool with_tls);
+static void lookup_end(struct notice_stream *stream);
 
 static bool send_hello(struct notice_stream *stream)
 {
@@ -111,7 +99,7 @@ static bool send_hello(struct notice_stream *stream)
         .verdict = LINK_PROTOCOL_NEWEST,
     };
     peer_hello_encode(&hello, bytes);
-    return stream_write(stream->stream, bytes, sizeof bytes) == 0;
+    return stream_write(dialer_stream(stream->dialer), bytes, sizeof bytes) == 0;
 }
 
 static bool send_notice(struct notice_stream *stream)
@@ -120,7 +108,7 @@ static bool send_notice(struct notice_stream *stream)
     uint8_t bytes[PEER_NOTICE_BYTES_MAX];
     put_u32(bytes, notice->size);
     memcpy(bytes + PEER_LENGTH_BYTES, notice->frame, notice->size);
-    stream->sent = stream_write(stream->stream, bytes, PEER_LENGTH_BYTES + notice->size) == 0;
+    stream->sent = stream_write(dialer_stream(stream->dialer), bytes, PEER_LENGTH_BYTES + notice->size) == 0;
     return stream->sent;
 }
 
@@ -183,12 +171,18 @@ static void on_failed(void *ctx, int error, const char *why)
 {
     struct notice_stream *stream = ctx;
     (void)why; /* O3 */
+    if (stream->target->state == TARGET_LOOKED_UP) {
+        lookup_end(stream);
+    }
     if (error == UV_EOF && stream->sent) {
         tell_end(stream); /* who stays refuses it */
     }
     stream_end(stream->target);
     if (stream->in_handshake && peer_may_try_plain(stream->link, error)) {
-        connect_to(stream->link, stream->target, &stream->address, false);
+        const struct dial_target same = {.address = dialer_address(stream->dialer)};
+        if (dialer_start(stream_begin(stream->link, stream->target, false), &same) != 0) {
+            stream_end(stream->target);
+        }
     }
 }
 
@@ -196,68 +190,57 @@ static void on_opened(void *ctx)
 {
     struct notice_stream *stream = ctx;
     stream->in_handshake = false;
-    if (!peer_is_certified(stream->link, stream->stream, 0) || !send_hello(stream)) {
+    if (!peer_is_certified(stream->link, dialer_stream(stream->dialer), 0) || !send_hello(stream)) {
         stream_end(stream->target);
     }
 }
 
-static void connect_to(struct peer_link *link, struct target *target, const struct sockaddr_storage *address, bool with_tls)
+static struct dialer *stream_begin(struct peer_link *link, struct target *target, bool with_tls)
 {
     static const struct stream_events events = {
         .opened = on_opened, .received = on_received, .failed = on_failed, .closed = on_stream_closed};
     struct notice_stream *stream = calloc(1, sizeof *stream);
     LOCKSTEP_ASSERT(stream != NULL && target->stream == NULL);
-    stream->stream = peer_stream_create(link, with_tls ? STREAM_TLS : STREAM_PLAIN, &events, stream);
+    stream->dialer = peer_dialer_create(link, with_tls, &events, stream);
     link->handles++;
     stream->link = link;
-    stream->address = *address;
     stream->in_handshake = with_tls;
     stream->target = target;
     target->stream = stream;
-    if (stream_connect(stream->stream, (const struct sockaddr *)address) != 0) {
-        stream_end(target);
-    }
+    return stream->dialer;
 }
 
 /* ---- rounds ---- */
 
 static void look_up_next(struct peer_notices *notices);
 
-static void on_looked_up(uv_getaddrinfo_t *lookup, int status, struct addrinfo *found)
+/* With or without success. */
+static void lookup_end(struct notice_stream *stream)
 {
-    struct peer_notices *notices = lookup->data;
-    struct target *target = notices->looked_up;
+    struct peer_notices *notices = stream->link->notices;
+    struct target *target = stream->target;
+    target->state = TARGET_RESTS;
+    target->was_looked_up = true;
+    target->addresses_count = dialer_addresses_count(stream->dialer);
+    target->choice += target->addresses_count > 0;
     notices->looking_up = false;
-    if (!notices->ended) {
-        target->state = TARGET_RESTS;
-        target->was_looked_up = true;
-        target->addresses_count = 0;
-        for (const struct addrinfo *at = status == 0 ? found : NULL; at != NULL; at = at->ai_next) {
-            target->addresses_count++;
-        }
-        if (status == 0) {
-            const struct addrinfo *chosen = peer_address_choose(found, target->choice++);
-            struct sockaddr_storage address = {0};
-            memcpy(&address, chosen->ai_addr, chosen->ai_addrlen);
-            connect_to(notices->owner, target, &address, peer_tls_mode(notices->owner) != STREAM_PLAIN);
-        }
-        look_up_next(notices);
-    }
-    uv_freeaddrinfo(found);
-    notices_free_if_done(notices);
+    look_up_next(notices);
 }
 
-static bool look_up(struct peer_notices *notices, struct target *target)
+static void on_resolved(void *ctx)
 {
-    char host[PEER_ADDRESS_BYTES_MAX + 1], port[16];
-    const struct addrinfo hints = {.ai_family = AF_UNSPEC, .ai_socktype = SOCK_STREAM};
-    notices->looked_up = target;
-    notices->looking_up =
-        peer_address_split(target->notice.address, host, sizeof host, port, sizeof port) &&
-        uv_getaddrinfo(notices->owner->loop, &notices->lookup, on_looked_up, host, port, &hints) == 0;
-    target->state = notices->looking_up ? TARGET_LOOKED_UP : TARGET_RESTS;
-    target->was_looked_up = target->was_looked_up || !notices->looking_up;
-    return notices->looking_up;
+    lookup_end(ctx);
+}
+
+static void look_up(struct peer_notices *notices, struct target *target)
+{
+    struct dialer *dialer = stream_begin(notices->owner, target, peer_tls_mode(notices->owner) != STREAM_PLAIN);
+    notices->looking_up = true;
+    target->state = TARGET_LOOKED_UP;
+    int error = peer_dial(dialer, target->notice.address, target->choice, on_resolved);
+    if (error != 0) {
+        on_failed(target->stream, error, "");
+    }
 }
 
 /* O1 */
@@ -265,7 +248,7 @@ static void look_up_next(struct peer_notices *notices)
 {
     for (unsigned i = 0; i < notices->count && !notices->looking_up; i++) {
         if (notices->targets[i].state == TARGET_WAITS) {
-            (void)look_up(notices, &notices->targets[i]);
+            look_up(notices, &notices->targets[i]);
         }
     }
 }
@@ -275,8 +258,10 @@ static void on_round(uv_timer_t *timer)
     struct peer_notices *notices = timer->data;
     for (unsigned i = 0; i < notices->count; i++) {
         struct target *target = &notices->targets[i];
-        stream_end(target); /* O2 */
-        target->state = target->state == TARGET_RESTS ? TARGET_WAITS : target->state;
+        if (target->state == TARGET_RESTS) {
+            stream_end(target); /* O2 */
+            target->state = TARGET_WAITS;
+        }
     }
     look_up_next(notices);
 }
@@ -285,7 +270,6 @@ static void on_round(uv_timer_t *timer)
 
 static void notices_end(struct peer_notices *notices)
 {
-    notices->ended = true;
     for (unsigned i = 0; i < notices->count; i++) {
         stream_end(&notices->targets[i]);
     }
@@ -298,7 +282,7 @@ bool peer_notices_tried(const struct peer_link *link)
     const struct peer_notices *notices = link->notices;
     for (unsigned i = 0; notices != NULL && i < notices->count; i++) {
         const struct target *target = &notices->targets[i];
-        unsigned failures = target->choice - (target->stream != NULL);
+        unsigned failures = target->choice - (target->stream != NULL && target->state == TARGET_RESTS);
         if (!target->reached && (!target->was_looked_up || failures < target->addresses_count)) {
             return false;
         }
@@ -326,7 +310,7 @@ void peer_notices_set(struct peer_link *link, const struct link_notice *notices,
     }
     int rv = uv_timer_init(link->loop, &set->timer);
     LOCKSTEP_ASSERT(rv == 0);
-    set->timer.data = set->lookup.data = set;
+    set->timer.data = set;
     link->handles++;
     link->notices = set;
     (void)uv_timer_start(&set->timer, on_round, 0, ROUND_MS);
