@@ -30,6 +30,7 @@ lockstep_library(lockstep_fsm PURE
         snapshot/restore_object.c
         snapshot/snapshot.c
         state/change.c
+        state/closure.c
         state/crowd.c
         state/history.c
         state/identity.c

@@ -56,6 +56,7 @@ struct fsm *fsm_create(void)
         fsm_pool_init(&fsm->locks_pool[i], smallest + 8 * i);
     }
     fsm_pool_init(&fsm->rests_pool, sizeof(struct lock_rest));
+    fsm_pool_init(&fsm->closures_pool, sizeof(struct closure));
     fsm_pool_init(&fsm->grants_pool, sizeof(struct grant));
     fsm_pool_init(&fsm->waiters_pool, sizeof(struct waiter));
     fsm_pool_init(&fsm->sessions_pool, sizeof(struct session));
@@ -77,11 +78,14 @@ static void discard_lock(struct fsm *fsm, struct lock *lock)
     lock->grants = NULL;
     struct lock_rest *rest = lock->rest;
     if (rest != NULL) {
-        for (struct waiter *waiter = rest->queue; rest->waiters_count > 0; rest->waiters_count--) {
-            struct waiter *next = waiter->next;
+        for (struct place *place = rest->queue; rest->waiters_count > 0; rest->waiters_count--) {
+            struct waiter *waiter = place->waiter;
+            place = place->next;
             fsm_release(fsm, waiter->value, waiter->value_bytes);
             fsm_pool_give(&fsm->waiters_pool, waiter);
-            waiter = next;
+        }
+        if (rest->closure != NULL) {
+            fsm_pool_give(&fsm->closures_pool, rest->closure);
         }
         fsm_release(fsm, rest->value, rest->value_bytes);
         fsm_pool_give(&fsm->rests_pool, rest);
@@ -113,6 +117,7 @@ void fsm_free(struct fsm *fsm)
         fsm_pool_done(&fsm->locks_pool[i]);
     }
     fsm_pool_done(&fsm->rests_pool);
+    fsm_pool_done(&fsm->closures_pool);
     fsm_pool_done(&fsm->grants_pool);
     fsm_pool_done(&fsm->waiters_pool);
     fsm_pool_done(&fsm->sessions_pool);
@@ -163,8 +168,8 @@ struct cluster_time fsm_next_due(struct fsm *fsm)
 void fsm_counts(const struct fsm *fsm, struct fsm_counts *ret_counts)
 {
     uint64_t bytes = fsm->bytes + fsm->image.capacity + fsm->crowd.seats.bytes + sizeof *fsm;
-    bytes +=
-        fsm->rests_pool.bytes + fsm->grants_pool.bytes + fsm->waiters_pool.bytes + fsm->sessions_pool.bytes;
+    bytes += fsm->rests_pool.bytes + fsm->closures_pool.bytes + fsm->grants_pool.bytes +
+             fsm->waiters_pool.bytes + fsm->sessions_pool.bytes;
     for (size_t i = 0; i < FSM_LOCK_POOLS; i++) {
         bytes += fsm->locks_pool[i].bytes;
     }

@@ -27,8 +27,8 @@ static uint64_t grant_remaining(const struct fsm *fsm, struct cluster_time as_of
 /* `lock` may be NULL: in the quiet time, all keys are closed. */
 static uint64_t delay_remaining(const struct fsm *fsm, struct cluster_time as_of, const struct lock *lock)
 {
-    uint64_t delay_until_ms = lock == NULL || lock->rest == NULL ? 0 : lock->rest->delay_until_ms;
-    return remaining(as_of, delay_until_ms != 0 ? delay_until_ms : fsm_quiet_until_ms(fsm));
+    const struct closure *closure = lock == NULL ? NULL : fsm_closure_of(lock);
+    return remaining(as_of, closure != NULL ? closure->delay_until_ms : fsm_quiet_until_ms(fsm));
 }
 
 /* ---- locks ---- */
@@ -56,10 +56,11 @@ static void fill_holders(const struct fsm *fsm, struct cluster_time as_of, const
 static void fill_waiters(struct cluster_time as_of, const struct lock_rest *rest, struct proto_rows *rows,
                          struct proto_lock_reply *ret)
 {
-    const struct waiter *waiter = rest->queue;
+    const struct place *place = rest->queue;
     uint32_t count =
         rest->waiters_count < PROTO_STATUS_HOLDERS_MAX ? rest->waiters_count : PROTO_STATUS_HOLDERS_MAX;
-    for (uint32_t i = 0; i < count; i++, waiter = waiter->next) {
+    for (uint32_t i = 0; i < count; i++, place = place->next) {
+        const struct waiter *waiter = place->waiter;
         bool for_ever = waiter->deadline_ms == FSM_NEVER;
         rows->waiters[i] = (struct proto_waiter){
             .session_id = waiter->session->id,
@@ -293,7 +294,7 @@ uint64_t fsm_session_ttl(const struct fsm *fsm, uint64_t session_id)
 bool fsm_lock_is_queued(const struct fsm *fsm, struct proto_bytes key)
 {
     const struct lock *lock = fsm->waiters_count == 0 ? NULL : fsm_lock_find(fsm, key);
-    return lock != NULL && fsm_lock_has_waiters(lock) && lock->rest->delay_until_ms == 0;
+    return lock != NULL && fsm_lock_has_waiters(lock) && lock->rest->closure == NULL;
 }
 
 uint64_t fsm_query(const struct fsm *fsm, struct cluster_time as_of, const struct proto_request *request,

@@ -17,7 +17,7 @@ uint64_t fsm_size(const struct fsm *fsm)
     LOCKSTEP_ASSERT(fsm->bytes >= of_entries);
     return fsm->bytes - of_entries + fsm->lock_bytes + pool_size(&fsm->rests_pool) +
            pool_size(&fsm->grants_pool) + pool_size(&fsm->waiters_pool) + pool_size(&fsm->sessions_pool) +
-           pool_size(&fsm->crowd.seats);
+           pool_size(&fsm->closures_pool) + pool_size(&fsm->crowd.seats);
 }
 
 static uint32_t value_bytes(const struct lock *lock)

@@ -54,7 +54,7 @@ static bool free_portion(struct fsm *fsm, struct session *session)
     while (session->waits_count > 0 && fsm->releases_left > 0) {
         /* Only waits are left in the window, in order of request id. */
         struct waiter *waiter = session->window.list[0].answer.waiter;
-        struct lock *lock = fsm_lock_change(fsm, waiter->lock);
+        struct lock *lock = fsm_lock_change(fsm, waiter->places[0].lock);
         fsm_waiter_end_status(fsm, waiter, PROTO_STATUS_SESSION_EXPIRED);
         fsm_lock_hand_on(fsm, lock);
         fsm->releases_left--;

@@ -26,15 +26,15 @@ static void expire_grant(struct fsm *fsm, struct grant *grant)
 
 static void expire_wait(struct fsm *fsm, struct waiter *waiter)
 {
-    struct lock *lock = fsm_lock_change(fsm, waiter->lock);
+    struct lock *lock = fsm_lock_change(fsm, waiter->places[0].lock);
     bool of_session = waiter->session->ended;
     fsm_waiter_end_status(fsm, waiter, of_session ? PROTO_STATUS_SESSION_EXPIRED : PROTO_STATUS_TIMED_OUT);
     fsm_lock_hand_on(fsm, lock);
 }
 
-static void expire_delay(struct fsm *fsm, struct lock_rest *rest)
+static void expire_delay(struct fsm *fsm, struct closure *closure)
 {
-    struct lock *lock = fsm_lock_change(fsm, rest->lock);
+    struct lock *lock = fsm_lock_change(fsm, closure->lock);
     fsm_lock_delay_end(fsm, lock);
     fsm_lock_hand_on(fsm, lock);
 }

@@ -42,7 +42,7 @@ static struct waiter *waiter_of_client(const struct fsm *fsm, const struct lock 
     bool waits = session != NULL && fsm_session_alive(fsm, session) && session->waits_count > 0;
     for (uint32_t i = 0; waits && i < session->window.count; i++) {
         const struct answer *answer = &session->window.list[i].answer;
-        if (answer->status == PROTO_STATUS_QUEUED && answer->waiter->lock == lock &&
+        if (answer->status == PROTO_STATUS_QUEUED && answer->waiter->places[0].lock == lock &&
             answer->waiter->deadline_ms > fsm->time_ms) {
             return answer->waiter;
         }
@@ -63,27 +63,25 @@ void fsm_lock_delay_begin(struct fsm *fsm, struct lock *lock, const struct sessi
         grant_to(fsm, lock, back, &wish);
         return;
     }
-    struct lock_rest *rest = fsm_lock_rest(fsm, lock);
-    rest->delay_until_ms = until_ms;
-    rest->delay_session_id = session->id;
-    memcpy(rest->delay_digest, session->digest, sizeof rest->delay_digest);
-    fsm_timer_set(fsm, &rest->delay_timer, FSM_TIMER_DELAY);
+    struct closure *closure = fsm_closure_get(fsm, lock);
+    closure->delay_until_ms = until_ms;
+    closure->session_id = session->id;
+    memcpy(closure->delay_digest, session->digest, sizeof closure->delay_digest);
+    fsm_timer_set(fsm, &closure->delay_timer, FSM_TIMER_DELAY);
 }
 
 void fsm_lock_delay_end(struct fsm *fsm, struct lock *lock)
 {
-    struct lock_rest *rest = lock->rest;
-    fsm_timer_stop(fsm, &rest->delay_timer);
-    rest->delay_until_ms = 0;
-    rest->delay_session_id = 0;
-    memset(rest->delay_digest, 0, sizeof rest->delay_digest);
-    fsm_lock_trim(fsm, lock);
+    struct closure *closure = lock->rest->closure;
+    fsm_timer_stop(fsm, &closure->delay_timer);
+    closure->delay_until_ms = 0;
+    fsm_closure_trim(fsm, lock);
 }
 
 bool fsm_lock_delay_is_of(const struct lock *lock, const struct session *session)
 {
-    return lock->rest != NULL && lock->rest->delay_until_ms != 0 &&
-           memcmp(lock->rest->delay_digest, session->digest, sizeof session->digest) == 0;
+    const struct closure *closure = fsm_closure_of(lock);
+    return closure != NULL && memcmp(closure->delay_digest, session->digest, sizeof session->digest) == 0;
 }
 
 /* ---- handing on ---- */
@@ -110,7 +108,7 @@ static bool can_never_be_admitted(const struct lock *lock, const struct grant_wi
 /* One step at the front of the queue. @return false if the front has to stay. */
 static bool step(struct fsm *fsm, struct lock *lock)
 {
-    struct waiter *waiter = lock->rest->queue;
+    struct waiter *waiter = lock->rest->queue->waiter;
     struct grant_wish wish = fsm_waiter_wish(waiter);
     enum proto_status status = dead_status(fsm, waiter);
     if (status != PROTO_STATUS_OK) {

@@ -25,7 +25,7 @@
 
 bool fsm_lock_admits(const struct fsm *fsm, const struct lock *lock, const struct grant_wish *wish)
 {
-    if (lock->rest != NULL && lock->rest->delay_until_ms != 0) {
+    if (fsm_closure_of(lock) != NULL) {
         return false;
     }
     if (lock->grants == NULL) {
@@ -258,9 +258,9 @@ static void answer_held(struct fsm *fsm, const struct lock *lock, struct answer 
         holder->permits = grant->permits;
         holder->holds = grant->holds;
         until_ms = session->ended ? 0 : fsm_grant_deadline(grant);
-    } else if (lock->rest != NULL && lock->rest->delay_until_ms != 0) {
-        holder->session_id = lock->rest->delay_session_id;
-        until_ms = lock->rest->delay_until_ms;
+    } else if (fsm_closure_of(lock) != NULL) {
+        holder->session_id = lock->rest->closure->session_id;
+        until_ms = lock->rest->closure->delay_until_ms;
     }
     holder->remaining_ms = until_ms > fsm->time_ms ? until_ms - fsm->time_ms : 0;
     fsm_answer_status(ret, PROTO_STATUS_HELD);

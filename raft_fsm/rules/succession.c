@@ -85,10 +85,10 @@ bool fsm_is_quiet(const struct fsm *fsm)
 
 void fsm_quiet_close(struct fsm *fsm, struct lock *lock)
 {
-    struct lock_rest *rest = fsm_lock_rest(fsm, lock);
-    if (rest->delay_until_ms == 0) {
-        rest->delay_until_ms = fsm->quiet_until_ms;
-        fsm_timer_set(fsm, &rest->delay_timer, FSM_TIMER_DELAY);
+    struct closure *closure = fsm_closure_get(fsm, lock);
+    if (closure->delay_until_ms == 0) {
+        closure->delay_until_ms = fsm->quiet_until_ms;
+        fsm_timer_set(fsm, &closure->delay_timer, FSM_TIMER_DELAY);
     }
 }
 

@@ -42,14 +42,15 @@ struct waiter *fsm_waiter_create(struct fsm *fsm, struct lock *lock, const struc
         waiter->value = fsm_copy(fsm, body->value.data, body->value.size);
         waiter->value_bytes = body->value.size;
     }
-    fsm_waiter_link(fsm, lock, waiter);
+    fsm_place_link(fsm, lock, waiter, &waiter->places[0]);
+    fsm_waiter_link(fsm, waiter);
     fsm_timer_set(fsm, &waiter->timer, FSM_TIMER_WAITER);
     return waiter;
 }
 
 void fsm_waiter_end(struct fsm *fsm, struct waiter *waiter, const struct answer *answer)
 {
-    struct lock *lock = waiter->lock;
+    struct lock *lock = waiter->places[0].lock;
     struct session *session = fsm_session_change(fsm, waiter->session);
     fsm_effect_wait_ended(fsm, waiter, answer);
     fsm_history_finish(fsm, session, waiter->request_id, answer);
@@ -76,7 +77,7 @@ void fsm_lock_cancel(struct fsm *fsm, const struct call *call, struct answer *re
         return;
     }
     struct waiter *waiter = record->answer.waiter;
-    struct lock *lock = fsm_lock_change(fsm, waiter->lock);
+    struct lock *lock = fsm_lock_change(fsm, waiter->places[0].lock);
     fsm_waiter_end_status(fsm, waiter, PROTO_STATUS_CANCELLED);
     fsm_lock_hand_on(fsm, lock);
     fsm_answer_status(ret, PROTO_STATUS_OK);

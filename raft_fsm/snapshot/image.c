@@ -198,16 +198,16 @@ static void image_session(const struct session *session, struct proto_buffer *ou
 
 /* ---- lock ---- */
 
-static void pack_delay(struct proto_buffer *out, const struct lock_rest *rest)
+static void pack_delay(struct proto_buffer *out, const struct closure *closure)
 {
-    if (rest == NULL || rest->delay_until_ms == 0) {
+    if (closure == NULL || closure->delay_until_ms == 0) {
         pack_nil(out);
         return;
     }
     pack_array(out, 3);
-    pack_uint(out, rest->delay_until_ms);
-    pack_uint(out, rest->delay_session_id);
-    pack_bytes(out, rest->delay_digest, sizeof rest->delay_digest);
+    pack_uint(out, closure->delay_until_ms);
+    pack_uint(out, closure->session_id);
+    pack_bytes(out, closure->delay_digest, sizeof closure->delay_digest);
 }
 
 static void pack_grants(struct proto_buffer *out, const struct lock *lock)
@@ -248,9 +248,9 @@ static void pack_waiters(struct proto_buffer *out, const struct lock_rest *rest)
 {
     uint32_t count = rest == NULL ? 0 : rest->waiters_count;
     pack_array(out, count);
-    const struct waiter *waiter = count == 0 ? NULL : rest->queue;
-    for (uint32_t i = 0; i < count; i++, waiter = waiter->next) {
-        pack_waiter(out, waiter);
+    const struct place *place = count == 0 ? NULL : rest->queue;
+    for (uint32_t i = 0; i < count; i++, place = place->next) {
+        pack_waiter(out, place->waiter);
     }
 }
 
@@ -263,7 +263,7 @@ static void image_lock(const struct lock *lock, struct proto_buffer *out)
     pack_uint(out, lock->limit);
     pack_uint(out, lock->fence);
     pack_uint(out, lock->rest == NULL ? 0 : lock->rest->pending_number);
-    pack_delay(out, lock->rest);
+    pack_delay(out, fsm_closure_of(lock));
     if (lock->rest != NULL && lock->rest->value != NULL) {
         pack_bytes(out, lock->rest->value, lock->rest->value_bytes);
     } else {

@@ -296,11 +296,11 @@ static void read_delay(struct fsm *fsm, struct lock *lock, struct cursor *in)
         cursor_fail(in, "a delay's end and digest");
         return;
     }
-    struct lock_rest *rest = fsm_lock_rest(fsm, lock);
-    rest->delay_until_ms = until_ms;
-    rest->delay_session_id = session_id;
-    memcpy(rest->delay_digest, digest.data, PROTO_DIGEST_BYTES);
-    fsm_timer_set(fsm, &rest->delay_timer, FSM_TIMER_DELAY);
+    struct closure *closure = fsm_closure_get(fsm, lock);
+    closure->delay_until_ms = until_ms;
+    closure->session_id = session_id;
+    memcpy(closure->delay_digest, digest.data, PROTO_DIGEST_BYTES);
+    fsm_timer_set(fsm, &closure->delay_timer, FSM_TIMER_DELAY);
 }
 
 static bool read_grant(struct fsm *fsm, struct restore_links *links, struct lock *lock, struct cursor *in)
@@ -353,7 +353,8 @@ static bool read_waiter(struct fsm *fsm, struct restore_links *links, struct loc
     *kept = waiter;
     kept->value = fsm_copy(fsm, value.data, value.size);
     kept->value_bytes = value.size;
-    fsm_waiter_link(fsm, lock, kept);
+    fsm_place_link(fsm, lock, kept, &kept->places[0]);
+    fsm_waiter_link(fsm, kept);
     fsm_restore_links_add(&links->waiters, 0, kept, session_id);
     return true;
 }

@@ -203,9 +203,10 @@ static const char *check_mode(const struct fsm *fsm, const struct lock *lock)
     return permits && lock->permits_used > lock->limit ? "L1: more permits are held than there are" : NULL;
 }
 
-static const char *check_waiter(const struct fsm *fsm, const struct lock *lock, const struct waiter *waiter)
+static const char *check_waiter(const struct fsm *fsm, const struct lock *lock, const struct place *place)
 {
-    if (waiter->lock != lock || waiter->session == NULL || waiter->next->previous != waiter) {
+    const struct waiter *waiter = place->waiter;
+    if (place->lock != lock || waiter->session == NULL || place->next->previous != place) {
         return "O2: a lock's queue is broken";
     }
     const struct record *record = fsm_history_find(waiter->session, waiter->request_id);
@@ -228,11 +229,12 @@ static const char *check_waiter(const struct fsm *fsm, const struct lock *lock, 
 static const char *check_queue(const struct fsm *fsm, const struct lock *lock, struct census *census)
 {
     const struct lock_rest *rest = lock->rest;
-    const struct waiter *waiter = rest->queue;
+    const struct place *place = rest->queue;
     uint32_t permit_waiters = 0;
     uint64_t waiting_bytes = 0;
-    for (uint32_t i = 0; i < rest->waiters_count; i++, waiter = waiter->next) {
-        const char *broken = check_waiter(fsm, lock, waiter);
+    for (uint32_t i = 0; i < rest->waiters_count; i++, place = place->next) {
+        const struct waiter *waiter = place->waiter;
+        const char *broken = check_waiter(fsm, lock, place);
         if (broken != NULL) {
             return broken;
         }
@@ -241,7 +243,7 @@ static const char *check_queue(const struct fsm *fsm, const struct lock *lock, s
         census->timers += waiter->deadline_ms != FSM_NEVER;
     }
     census->waiters += rest->waiters_count;
-    if (waiter != rest->queue || permit_waiters != rest->permit_waiters ||
+    if (place != rest->queue || permit_waiters != rest->permit_waiters ||
         rest->waiters_count > fsm->limits->waiters_per_lock || waiting_bytes != rest->waiting_bytes ||
         waiting_bytes > fsm->limits->waiting_bytes_per_lock) {
         return "O2: a lock's waiters are not what is counted";
@@ -252,8 +254,8 @@ static const char *check_queue(const struct fsm *fsm, const struct lock *lock, s
 static const char *check_rest(const struct fsm *fsm, const struct lock *lock, struct census *census)
 {
     const struct lock_rest *rest = lock->rest;
-    bool delayed = rest->delay_until_ms != 0;
-    if (rest->lock != lock || (rest->queue == NULL) != (rest->waiters_count == 0)) {
+    bool delayed = rest->closure != NULL;
+    if ((rest->queue == NULL) != (rest->waiters_count == 0)) {
         return "O2: a lock's queue is not there, or empty";
     }
     if (rest->waiters_count == 0 && !delayed && rest->value == NULL && rest->pending_number == 0) {
@@ -262,7 +264,7 @@ static const char *check_rest(const struct fsm *fsm, const struct lock *lock, st
     if (delayed && lock->grants != NULL) {
         return "G5: a lock is held while its delay runs";
     }
-    if (!timer_sound(&rest->delay_timer, delayed)) {
+    if (delayed && !timer_sound(&rest->closure->delay_timer, true)) {
         return "H3: a delay's timer does not run as it should";
     }
     if (rest->pending_number >= fsm->next_work_number || (rest->pending_number != 0 && rest->queue == NULL)) {
@@ -274,7 +276,7 @@ static const char *check_rest(const struct fsm *fsm, const struct lock *lock, st
     if (broken != NULL || rest->queue == NULL || rest->pending_number != 0) {
         return broken;
     }
-    struct grant_wish wish = fsm_waiter_wish(rest->queue);
+    struct grant_wish wish = fsm_waiter_wish(rest->queue->waiter);
     return fsm_lock_admits(fsm, lock, &wish) ? "G6: the first in the queue could have been granted" : NULL;
 }
 

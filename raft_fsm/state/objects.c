@@ -187,14 +187,13 @@ struct lock_rest *fsm_lock_rest(struct fsm *fsm, struct lock *lock)
 {
     if (lock->rest == NULL) {
         lock->rest = fsm_pool_take(&fsm->rests_pool);
-        lock->rest->lock = lock;
     }
     return lock->rest;
 }
 
 static bool rest_unused(const struct lock_rest *rest)
 {
-    return rest->waiters_count == 0 && rest->delay_until_ms == 0 && rest->value == NULL &&
+    return rest->waiters_count == 0 && rest->closure == NULL && rest->value == NULL &&
            rest->pending_number == 0;
 }
 
@@ -350,41 +349,51 @@ void fsm_grant_free(struct fsm *fsm, struct grant *grant)
 
 /* ---- waiters ---- */
 
-void fsm_waiter_link(struct fsm *fsm, struct lock *lock, struct waiter *waiter)
+void fsm_place_link(struct fsm *fsm, struct lock *lock, struct waiter *waiter, struct place *place)
 {
-    fsm_observe_wait(fsm, waiter);
     struct lock_rest *rest = fsm_lock_rest(fsm, lock);
-    waiter->lock = lock;
+    place->lock = lock;
+    place->waiter = waiter;
     if (rest->queue == NULL) {
-        waiter->next = waiter;
-        waiter->previous = waiter;
-        rest->queue = waiter;
+        place->next = place;
+        place->previous = place;
+        rest->queue = place;
     } else {
-        waiter->next = rest->queue;
-        waiter->previous = rest->queue->previous;
-        waiter->previous->next = waiter;
-        rest->queue->previous = waiter;
+        place->next = rest->queue;
+        place->previous = rest->queue->previous;
+        place->previous->next = place;
+        rest->queue->previous = place;
     }
     rest->waiters_count++;
     rest->permit_waiters += waiter->mode == PROTO_MODE_PERMITS;
     rest->waiting_bytes += waiter->value_bytes;
+}
+
+static void place_unlink(struct place *place)
+{
+    struct lock_rest *rest = place->lock->rest;
+    rest->waiters_count--;
+    rest->permit_waiters -= place->waiter->mode == PROTO_MODE_PERMITS;
+    rest->waiting_bytes -= place->waiter->value_bytes;
+    if (rest->waiters_count == 0) {
+        rest->queue = NULL;
+    } else {
+        place->previous->next = place->next;
+        place->next->previous = place->previous;
+        rest->queue = rest->queue == place ? place->next : rest->queue;
+    }
+}
+
+void fsm_waiter_link(struct fsm *fsm, struct waiter *waiter)
+{
+    fsm_observe_wait(fsm, waiter);
     fsm->waiters_count++;
 }
 
 void fsm_waiter_free(struct fsm *fsm, struct waiter *waiter)
 {
     fsm_observe_wait_end(fsm, waiter);
-    struct lock_rest *rest = waiter->lock->rest;
-    rest->waiters_count--;
-    rest->permit_waiters -= waiter->mode == PROTO_MODE_PERMITS;
-    rest->waiting_bytes -= waiter->value_bytes;
-    if (rest->waiters_count == 0) {
-        rest->queue = NULL;
-    } else {
-        waiter->previous->next = waiter->next;
-        waiter->next->previous = waiter->previous;
-        rest->queue = rest->queue == waiter ? waiter->next : rest->queue;
-    }
+    place_unlink(&waiter->places[0]);
     fsm_timer_stop(fsm, &waiter->timer);
     fsm_release(fsm, waiter->value, waiter->value_bytes);
     fsm->waiters_count--;

@@ -161,17 +161,22 @@ struct session {
     struct session *ending_next;
 };
 
-/* What only a lock has that is waited for, delayed, or has a value: most have none of it. */
-struct lock_rest {
+/* What keeps a key closed without a holder. */
+struct closure {
     struct lock *lock;
-    struct waiter *queue; /* the front; a ring. NULL: nobody waits */
-    uint32_t waiters_count;
-    uint32_t permit_waiters; /* those among them that ask for permits: they bind `limit` */
     uint64_t delay_until_ms; /* 0: no lock-delay */
-    uint64_t delay_session_id;
+    uint64_t session_id;     /* of the last holder; 0: closed for the quiet time */
     uint8_t delay_digest[PROTO_DIGEST_BYTES];
     struct timer delay_timer;
-    uint8_t *value; /* NULL: none */
+};
+
+/* What only a lock has that is waited for, closed, or has a value: most have none of it. */
+struct lock_rest {
+    struct place *queue; /* the front; a ring. NULL: nobody waits */
+    uint32_t waiters_count;
+    uint32_t permit_waiters; /* those among them that ask for permits: they bind `limit` */
+    struct closure *closure; /* may be NULL */
+    uint8_t *value;          /* NULL: none */
     uint32_t value_bytes;
     uint32_t waiting_bytes;  /* of the waiters' values */
     uint64_t pending_number; /* its place among the locks whose handing on is not finished; 0: finished */
@@ -209,11 +214,17 @@ struct grant {
     struct timer timer; /* if it has an own deadline */
 };
 
-struct waiter {
+/* Where a waiting request stands in the queue of one lock. */
+struct place {
     struct lock *lock;
+    struct waiter *waiter;
+    struct place *next; /* ring */
+    struct place *previous;
+};
+
+/* An acquire that waits. */
+struct waiter {
     struct session *session;
-    struct waiter *next; /* ring */
-    struct waiter *previous;
     struct waiter *older, *newer; /* observer V1 */
     uint64_t queued_ms;
     uint64_t request_id;
@@ -227,6 +238,7 @@ struct waiter {
     uint16_t permits;
     uint16_t limit;
     struct timer timer; /* if it has a deadline */
+    struct place places[1];
 };
 
 /* ---- the state ---- */
@@ -271,6 +283,7 @@ struct fsm {
 
     struct pool locks_pool[FSM_LOCK_POOLS];
     struct pool rests_pool;
+    struct pool closures_pool;
     struct pool grants_pool;
     struct pool waiters_pool;
     struct pool sessions_pool;
@@ -380,11 +393,21 @@ void fsm_lock_trim(struct fsm *fsm, struct lock *lock);
 void fsm_grant_link(struct fsm *fsm, struct lock *lock, struct grant *grant);
 void fsm_grant_link_session(struct fsm *fsm, struct grant *grant, struct session *session);
 void fsm_grant_free(struct fsm *fsm, struct grant *grant);
-void fsm_waiter_link(struct fsm *fsm, struct lock *lock, struct waiter *waiter);
+void fsm_place_link(struct fsm *fsm, struct lock *lock, struct waiter *waiter, struct place *place);
+void fsm_waiter_link(struct fsm *fsm, struct waiter *waiter);
 void fsm_waiter_free(struct fsm *fsm, struct waiter *waiter);
 void fsm_pending_append(struct fsm *fsm, struct lock *lock);
 void fsm_pending_remove(struct fsm *fsm, struct lock *lock);
 uint64_t fsm_deadline_after(const struct fsm *fsm, uint64_t ms);
+
+/* ---- closure.c ---- */
+
+/* NULL if the lock has none. */
+const struct closure *fsm_closure_of(const struct lock *lock);
+/* Find or create it. The caller sets a deadline in it. */
+struct closure *fsm_closure_get(struct fsm *fsm, struct lock *lock);
+/* Free it if none of its deadlines runs. */
+void fsm_closure_trim(struct fsm *fsm, struct lock *lock);
 
 /* ---- the commands; each fills `ret` ---- */
 

@@ -35,10 +35,10 @@ struct waiter *fsm_timer_waiter(const struct timer *timer)
     return OBJECT_OF(struct waiter, timer, timer);
 }
 
-struct lock_rest *fsm_timer_delay(const struct timer *timer)
+struct closure *fsm_timer_delay(const struct timer *timer)
 {
     LOCKSTEP_ASSERT(timer->kind == FSM_TIMER_DELAY);
-    return OBJECT_OF(struct lock_rest, delay_timer, timer);
+    return OBJECT_OF(struct closure, delay_timer, timer);
 }
 
 uint64_t fsm_timer_deadline(const struct timer *timer)

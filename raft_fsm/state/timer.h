@@ -51,6 +51,6 @@ bool fsm_timer_entry_sound(const struct timers *timers, uint32_t at);
 struct session *fsm_timer_session(const struct timer *timer);
 struct grant *fsm_timer_grant(const struct timer *timer);
 struct waiter *fsm_timer_waiter(const struct timer *timer);
-struct lock_rest *fsm_timer_delay(const struct timer *timer);
+struct closure *fsm_timer_delay(const struct timer *timer);
 
 #endif
