@@ -9,6 +9,23 @@
 
 /* ---- requests ---- */
 
+static bool check_plain(const char *field, struct proto_bytes key, struct proto_error *error)
+{
+    return key.size > PROTO_KEY_BYTES_MAX || proto_key_is_plain(key) || /* a long one has its own message */
+           error_set(error, PROTO_STATUS_INVALID, "%s has a byte outside of " PROTO_PLAIN_KEY_RULE, field);
+}
+
+/* Before version 3 there are only plain keys. */
+static bool admit_plain_keys(struct proto_request *request, struct proto_error *error)
+{
+    if (request->kind != PROTO_LOCK_LIST) {
+        return check_plain("key", proto_request_key(request), error);
+    }
+    struct proto_lock_list *list = &request->body.lock_list;
+    list->plain_only = true;
+    return check_plain("prefix", list->prefix, error) && check_plain("after", list->after, error);
+}
+
 bool proto_decode_request(struct proto_bytes body, uint64_t version, struct proto_request *ret_request,
                           struct proto_error *ret_error)
 {
@@ -29,7 +46,8 @@ bool proto_decode_request(struct proto_bytes body, uint64_t version, struct prot
     request_header_take(&reader, operation, ret_request);
     request_fields_take(&reader, operation->kind, &ret_request->body);
     request_trailer_take(&reader, operation, ret_request);
-    return message_close(&reader, operation->name, ret_error) && validate_request(ret_request, ret_error);
+    return message_close(&reader, operation->name, ret_error) &&
+           (version >= 3 || admit_plain_keys(ret_request, ret_error)) && validate_request(ret_request, ret_error);
 }
 
 /* ---- replies and events ---- */

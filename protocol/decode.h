@@ -11,6 +11,7 @@
 #define LOCKSTEP_PROTOCOL_DECODE_H
 
 #include "common/buffer.h"
+#include "protocol/keys.h"
 #include "protocol/message.h"
 
 struct proto_error {
@@ -55,7 +56,6 @@ bool proto_decode_hello_reply(struct proto_bytes body, struct proto_hello_reply 
                               struct proto_error *ret_error);
 
 /* The rules that client, CLI and node share; each returns true if the value is allowed. */
-bool proto_key_valid(struct proto_bytes key);
 bool proto_text_valid(struct proto_bytes text, uint32_t size_min, uint32_t size_max);
 /* What request `id` may acknowledge besides `floor`: ids above it, in ascending order, and not its own. */
 bool proto_ack_ranges_valid(const struct proto_ack_ranges *ranges, uint64_t floor, uint64_t id);

@@ -23,6 +23,7 @@ void proto_encode_request(struct proto_buffer *buffer, uint64_t version, const s
     LOCKSTEP_ASSERT(operation->sent_by != PROTO_INTERNAL);
     LOCKSTEP_ASSERT(validate_request(request, &error));
     version = version < operation->since ? operation->since : version;
+    LOCKSTEP_ASSERT(version >= 3 || proto_needs_version_3(request->kind, &request->body) == NULL);
     pack_array(buffer, 2 + request_header_count(operation, version) +
                            request_fields_count(request->kind, version) +
                            request_trailer_count(operation, version));

@@ -2,7 +2,8 @@
  * marks itself as failed. Fields are the caller's responsibility: encoding asserts their bounds.
  *
  * `version` is the protocol version that both sides agreed on. The receiver gets only what it knows:
- *  - Fields that a later version added are left out.
+ *  - Fields that a later version added are left out. The caller checks proto_needs_version_3() first: no request
+ *    loses a field that changes its effect.
  *  - A reply with a status of a later version becomes REFUSED, with the reason as its detail.
  *  - An operation or event of a later version is encoded as that version has it. A node answers such a request with
  *    UNSUPPORTED. A node does not send such an event: see proto_event_since(). */

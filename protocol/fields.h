@@ -24,6 +24,7 @@
 #include "common/assert.h"
 #include "protocol/cursor.h"
 #include "protocol/decode.h"
+#include "protocol/keys.h"
 #include "protocol/pack.h"
 
 struct field_reader {
@@ -83,6 +84,9 @@ uint32_t list_open(struct field_reader *reader, uint32_t max);
 #define PACK_binary(member) pack_binary(p, m->member)
 /* nil, or binary data; the structure says in has_... which. */
 #define PACK_optional(member) (m->has_##member ? pack_binary(p, m->member) : pack_nil(p))
+#define PACK_keys(member)     proto_keys_pack(p, m->member)
+/* nil if it is not known. */
+#define PACK_age(member)      (m->member.known ? pack_uint(p, m->member.ms) : pack_nil(p))
 #define PACK_status(member)   pack_uint(p, m->member)
 #define PACK_secret(member)   pack_binary(p, (struct proto_bytes){m->member, PROTO_SECRET_BYTES})
 
@@ -99,6 +103,10 @@ uint32_t list_open(struct field_reader *reader, uint32_t max);
     if (m->has_##member) {                     \
         TAKE_binary(member);                   \
     }
+#define TAKE_keys(member)   m->member = cursor_keys(&r->cursor)
+#define TAKE_age(member)                       \
+    m->member.known = !cursor_nil(&r->cursor); \
+    m->member.ms = m->member.known ? cursor_uint(&r->cursor) : 0
 #define TAKE_status(member) m->member = (enum proto_status)cursor_uint32(&r->cursor)
 #define TAKE_secret(member) take_secret(&r->cursor, m->member)
 
@@ -110,6 +118,7 @@ uint32_t list_open(struct field_reader *reader, uint32_t max);
 #define STRINGS_flag(member)
 #define STRINGS_text(member)     string_copy(s, &m->member)
 #define STRINGS_binary(member)   string_copy(s, &m->member)
+#define STRINGS_keys(member)     string_copy(s, &m->member)
 #define STRINGS_optional(member) string_copy(s, &m->member)
 
 struct string_copier {

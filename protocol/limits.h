@@ -10,7 +10,9 @@
 
 enum {
     PROTO_KEY_BYTES_MIN = 1,
-    PROTO_KEY_BYTES_MAX = 256,      /* of [A-Za-z0-9._:/@-] */
+    PROTO_KEY_BYTES_MAX = 256,      /* keys.h says which */
+    PROTO_KEYS_MAX = 16,            /* of one acquire */
+    PROTO_NOTE_BYTES_MAX = 1024,    /* any bytes */
     PROTO_VALUE_BYTES_MAX = 4096,   /* any bytes */
     PROTO_OWNER_BYTES_MAX = 128,    /* printable UTF-8 without control characters; may be empty */
     PROTO_REASON_BYTES_MAX = 256,   /* as owner, at least one byte */
@@ -22,10 +24,14 @@ enum {
     PROTO_TTL_MS_MIN = 100,
     PROTO_TTL_MS_MAX = 24 * 60 * 60 * 1000,
     PROTO_LOCK_DELAY_MS_MAX = 60 * 60 * 1000, /* 0 = none */
+    PROTO_MIN_HOLD_MS_MAX = PROTO_TTL_MS_MAX, /* 0 = none */
     PROTO_PERMITS_MAX = 65535,      /* both n and limit; n <= limit */
 
     PROTO_LIST_MAX = 256,           /* rows in one page of a list */
     PROTO_STATUS_HOLDERS_MAX = 64,  /* holders and waiters shown by one lock.get; the counts are always whole */
+    PROTO_CLIENT_ADDRESS_BYTES_MAX = 63, /* of a holder, waiter or session in a row */
+    PROTO_ROW_BYTES_MAX = PROTO_CLIENT_ADDRESS_BYTES_MAX + 112, /* of a row without key, owner, identity and note */
+    PROTO_ROWS_BYTES_MAX = 120 * 1024, /* of the rows of one reply; with a value, half of the smallest connection-queue-max */
     PROTO_MEMBERS_MAX = 15,         /* nodes in a cluster's configuration */
 
     PROTO_FRAME_HEADER_BYTES = 5,   /* u32 length of what follows the length field, u8 flags */
@@ -51,7 +57,8 @@ enum {
     FSM_SESSIONS_MAX = 1 << 20,
     FSM_LOCKS_MAX = 1 << 24,
     FSM_WAITERS_PER_LOCK_MAX = 1 << 16,
-    /* Of the values that the waiters of a lock bring, together: digest and snapshot take a lock as a whole. */
+    FSM_VALUE_OVERHEAD_BYTES = 200,     /* what a stored value counts for bytes-max, beside itself and its key */
+    /* Of the notes of a lock and the values that its waiters bring, together: digest and snapshot take a lock as a whole. */
     FSM_WAITING_BYTES_PER_LOCK_MAX = 4 * 1024 * 1024,
     FSM_HOLDERS_PER_LOCK_MAX = 1 << 16,
     FSM_HOLDS_MAX = 1 << 20,            /* how often one grant may be entered again */
@@ -66,17 +73,18 @@ enum {
 #define PROTO_WAIT_FOREVER UINT64_MAX
 #define PROTO_WAIT_MS_MAX ((uint64_t)PROTO_TTL_MS_MAX * 365) /* any other wait */
 
-_Static_assert(PROTO_VALUE_BYTES_MAX + PROTO_KEY_BYTES_MAX + 512 < PROTO_REQUEST_BODY_BYTES_MAX,
+_Static_assert(PROTO_VALUE_BYTES_MAX + PROTO_NOTE_BYTES_MAX + PROTO_KEY_BYTES_MAX + 512 < PROTO_REQUEST_BODY_BYTES_MAX,
                "the largest request fits its frame");
+_Static_assert(PROTO_KEYS_MAX * (PROTO_KEY_BYTES_MAX + 5) + 512 < PROTO_REQUEST_BODY_BYTES_MAX,
+               "a request for several keys fits its frame");
 _Static_assert(PROTO_VALUE_BYTES_MAX <= FSM_WAITING_BYTES_PER_LOCK_MAX, "whoever waits alone may bring any value");
 _Static_assert(PROTO_REQUEST_BODY_BYTES_MAX * 2 < FSM_ENTRY_BYTES_MAX, "any request fits an entry");
 _Static_assert((int)FSM_ACK_RANGES_MAX >= (int)FSM_WINDOW_REPLIES_MAX,
                "a client may have an open request between any two ranges");
-_Static_assert(PROTO_LIST_MAX * (PROTO_KEY_BYTES_MAX + PROTO_OWNER_BYTES_MAX + 128) < PROTO_FRAME_BODY_BYTES_MAX,
-               "a full page fits a frame");
-_Static_assert(2 * PROTO_STATUS_HOLDERS_MAX * (PROTO_OWNER_BYTES_MAX + 128) + PROTO_VALUE_BYTES_MAX <
-                   PROTO_FRAME_BODY_BYTES_MAX,
-               "a full lock status fits a frame");
+_Static_assert(PROTO_ROWS_BYTES_MAX + PROTO_VALUE_BYTES_MAX + 512 < PROTO_FRAME_BODY_BYTES_MAX, "a full page fits a frame");
+_Static_assert(PROTO_STATUS_HOLDERS_MAX * (PROTO_ROW_BYTES_MAX + PROTO_OWNER_BYTES_MAX + PROTO_IDENTITY_BYTES_MAX +
+                                           PROTO_NOTE_BYTES_MAX) < PROTO_ROWS_BYTES_MAX,
+               "a lock's status has room for all holders that it shows");
 _Static_assert(PROTO_BACKUP_BYTES_MAX + 512 < PROTO_FRAME_BODY_BYTES_MAX, "a piece of a backup fits a frame");
 
 #endif

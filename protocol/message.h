@@ -1,6 +1,6 @@
 /* Requests, replies and events once decoded.
  *
- * Fields marked "version 2" read as 0, false or empty if the sender speaks an older version of the protocol.
+ * Fields marked "version 2" or "version 3" read as 0, false or empty if the sender speaks an older version of the protocol.
  *
  * Strings and byte fields are views (struct proto_bytes): decoded ones point into the frame they came from and live
  * as long as it; whoever keeps one copies it. The wire layout is in request_fields.c,
@@ -16,7 +16,7 @@
 #include "protocol/operations.h"
 #include "protocol/status.h"
 
-/* Replicated time, milliseconds. Not comparable with any machine's clock; the type says so (design section 3). */
+/* Replicated time, milliseconds. Not comparable with any machine's clock; the type says so. */
 struct cluster_time {
     uint64_t ms;
 };
@@ -60,6 +60,10 @@ struct proto_lock_acquire {
     uint64_t ttl_ms;  /* the grant's own lease from its grant on; 0: only the session's */
     bool has_value;   /* set the lock's value when granted */
     struct proto_bytes value;
+    /* Version 3: */
+    struct proto_bytes note; /* of the grant; empty: none */
+    uint64_t min_hold_ms;    /* the key stays closed until this long after the grant; 0: none */
+    struct proto_bytes also; /* further keys, in the form of keys.h */
 };
 struct proto_lock_extend {
     struct proto_bytes key;
@@ -86,6 +90,7 @@ struct proto_lock_list {
     struct proto_bytes prefix; /* 0..PROTO_KEY_BYTES_MAX */
     struct proto_bytes after;  /* keys greater than this; empty: from the start */
     uint32_t max;              /* 1..PROTO_LIST_MAX */
+    bool plain_only;           /* not on the wire: the decoder sets it before version 3 (keys.h) */
 };
 struct proto_session_get {
     uint64_t session_id;
@@ -106,6 +111,7 @@ struct proto_force_release {
     struct proto_bytes key;
     uint64_t token; /* 0: every holder */
     struct proto_bytes reason;
+    bool opens; /* version 3: end no grant, but the min_hold and lock-delay of a key without a holder */
 };
 struct proto_session_kill {
     uint64_t session_id;
@@ -211,6 +217,7 @@ struct proto_request {
 };
 
 /* Its key or prefix; empty if it has none. */
+struct proto_bytes proto_body_key(enum proto_kind of, const union proto_request_body *body);
 struct proto_bytes proto_request_key(const struct proto_request *request);
 /* The size of all strings and byte fields in its body. */
 size_t proto_request_strings_size(const struct proto_request *request);
@@ -219,6 +226,22 @@ void proto_request_copy_strings(struct proto_request *request, uint8_t *memory);
 
 /* ---- replies ---- */
 
+/* For how long something has lasted at the reply's cluster time. Not known if it began before feature level 3. */
+struct proto_age {
+    uint64_t ms;
+    bool known;
+};
+
+/* Why an acquire is HELD. Wire numbers, never reused. */
+enum proto_blocked_by {
+    PROTO_BLOCKED_BY_HOLDER = 0,     /* also every other cause before feature level 3 */
+    PROTO_BLOCKED_BY_LOCK_DELAY = 1, /* the session is the last holder's */
+    PROTO_BLOCKED_BY_MIN_HOLD = 2,   /* the same */
+    PROTO_BLOCKED_BY_QUIET_TIME = 3,
+    PROTO_BLOCKED_BY_QUEUE = 4,      /* the key is free, but others wait for it */
+};
+
+/* In the rows below, `identity` is the session's, and empty if it has none. `address` is the client's, if the node knows it. */
 struct proto_holder {
     uint64_t session_id;
     struct proto_bytes owner;
@@ -228,6 +251,11 @@ struct proto_holder {
     uint32_t permits;    /* PERMITS only */
     uint32_t holds;      /* how often it was entered (reentrant) */
     uint64_t remaining_ms; /* of its lease, at the reply's cluster time; 0 if its end is due */
+    /* Version 3: */
+    struct proto_age held;
+    struct proto_bytes identity, address, note;
+    uint32_t blocked_by; /* HELD: enum proto_blocked_by */
+    uint32_t key_index;  /* HELD: which of the request's keys, from 0 on */
 };
 struct proto_waiter {
     uint64_t session_id;
@@ -236,6 +264,10 @@ struct proto_waiter {
     enum proto_mode mode;
     uint32_t permits;
     uint64_t remaining_ms; /* of its wait; PROTO_WAIT_FOREVER */
+    /* Version 3: */
+    struct proto_age waited;
+    struct proto_bytes identity, address;
+    uint32_t keys_count; /* of its request */
 };
 
 struct proto_session_reply { /* session.open, session.renew */
@@ -263,13 +295,16 @@ struct proto_lock_reply { /* lock.get. A lock nobody uses: all zero, status OK *
     uint64_t fence;          /* of the current period; 0 if free */
     uint64_t holders_count;
     uint64_t waiters_count;
-    uint64_t delay_remaining_ms; /* lock-delay still running; 0: none */
+    uint64_t delay_remaining_ms; /* until a key without a holder opens: lock-delay, min_hold or quiet time; 0: none */
     bool has_value;
     struct proto_bytes value;
     const struct proto_holder *holders; /* in grant order, the first PROTO_STATUS_HOLDERS_MAX */
     uint32_t holders_shown;
     const struct proto_waiter *waiters; /* in queue order */
     uint32_t waiters_shown;
+    /* Version 3: */
+    uint64_t token; /* of the first holder; of the last one while the key is closed; else 0 */
+    uint64_t min_hold_remaining_ms; /* also while it is held */
 };
 struct proto_lock_row {
     struct proto_bytes key;
@@ -281,6 +316,12 @@ struct proto_lock_row {
     struct proto_bytes owner; /* first holder's */
     uint64_t remaining_ms;    /* first holder's */
     uint64_t delay_remaining_ms;
+    /* Version 3: */
+    uint64_t token; /* as in struct proto_lock_reply */
+    uint64_t min_hold_remaining_ms;
+    struct proto_age held;                /* first holder's */
+    struct proto_age waited;              /* first waiter's */
+    struct proto_bytes identity, address; /* first holder's */
 };
 struct proto_lock_list_reply {
     const struct proto_lock_row *rows; /* in byte order of the key */
@@ -297,6 +338,10 @@ struct proto_session_row {
     uint64_t waits_count;
     uint64_t last_request_id; /* the greatest id it has executed */
     uint64_t ack_floor;
+    /* Version 3: */
+    struct proto_age held;   /* of its oldest grant */
+    struct proto_age waited; /* of its oldest wait */
+    struct proto_bytes identity, address;
 };
 struct proto_session_list_reply { /* session.list in order of id; session.get: exactly one row, or NOT_FOUND */
     const struct proto_session_row *rows;
@@ -310,6 +355,7 @@ struct proto_request_reply { /* request.get: what became of a request, if its se
     enum proto_status status; /* that of its reply; QUEUED while it waits */
     uint64_t token;           /* of an acquire that was granted */
     uint64_t fence;
+    uint64_t ahead; /* version 3, QUEUED: how many wait before it, in the longest of its queues */
 };
 struct proto_member {
     uint64_t node_id;
@@ -386,6 +432,9 @@ struct proto_identity_row {
     uint64_t waits_count;
     uint64_t password_id;      /* of the newest valid password; 0: none */
     uint64_t old_remaining_ms; /* for how long an older one is still valid */
+    /* Version 3: */
+    uint64_t closed_count; /* keys that its lock-delay or min_hold keeps closed */
+    uint64_t bytes_count;  /* as bytes-max counts them */
 };
 struct proto_identity_list_reply { /* identity.list, version 2: those in the rules, and those with sessions */
     const struct proto_identity_row *rows; /* in byte order */
@@ -451,7 +500,7 @@ struct proto_event {
 /* ---- hello: the first frame each way ---- */
 
 #define PROTO_MAGIC "LOCKSTEP"
-enum { PROTO_VERSION_MIN = 1, PROTO_VERSION_MAX = 2 };
+enum { PROTO_VERSION_MIN = 1, PROTO_VERSION_MAX = 3 };
 
 struct proto_hello_request { /* ["LOCKSTEP", version_min, version_max, cluster_id, agent, formation_id, password, ...] */
     uint64_t version_min;

@@ -35,20 +35,25 @@ const struct proto_operation *proto_operation_find(uint64_t kind)
     return kind < sizeof rows / sizeof rows[0] && rows[kind].name != NULL ? &rows[kind] : NULL;
 }
 
-struct proto_bytes proto_request_key(const struct proto_request *request)
+struct proto_bytes proto_body_key(enum proto_kind of, const union proto_request_body *body)
 {
 #define KEY_NONE(function)
-#define KEY_ONE(function)    key = request->body.function.key;
-#define KEY_PREFIX(function) key = request->body.function.prefix;
+#define KEY_ONE(function)    key = body->function.key;
+#define KEY_PREFIX(function) key = body->function.prefix;
 #define X(kind, enum_name, name, function, sent_by, served_by, since, column, ...) \
     case PROTO_##enum_name:                                                        \
         KEY_##column(function) break;
     struct proto_bytes key = {(const uint8_t *)"", 0};
-    switch (request->kind) {
+    switch (of) {
         PROTO_OPERATIONS(X)
     }
 #undef X
     return key;
+}
+
+struct proto_bytes proto_request_key(const struct proto_request *request)
+{
+    return proto_body_key(request->kind, &request->body);
 }
 
 unsigned proto_event_since(uint64_t kind)

@@ -30,8 +30,9 @@ void proto_quota_text(const char *name, const struct proto_quotas *quotas, enum 
         [PROTO_QUOTA_SESSIONS] = "end other sessions",
         [PROTO_QUOTA_LOCKS] = "release other locks",
         [PROTO_QUOTA_WAITS] = "wait for fewer locks",
-        [PROTO_QUOTA_TTL] = "use a shorter TTL",
+        [PROTO_QUOTA_TTL] = "use a shorter TTL, lock-delay or min_hold",
         [PROTO_QUOTA_RATE] = "send fewer requests per second",
+        [PROTO_QUOTA_BYTES] = "remove values that nobody needs",
     };
     const struct proto_quota_row *row = proto_quota_row(quota);
     (void)snprintf(ret_text, PROTO_DETAIL_BYTES_MAX,

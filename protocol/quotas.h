@@ -12,7 +12,8 @@
     X(LOCKS,    "locks-max",    1,                1000000000,       "")   \
     X(WAITS,    "waits-max",    0,                1000000000,       "")   \
     X(TTL,      "ttl-max",      PROTO_TTL_MS_MIN, PROTO_TTL_MS_MAX, "ms") \
-    X(RATE,     "rate-max",     1,                1000000,          "")
+    X(RATE,     "rate-max",     1,                1000000,          "") \
+    X(BYTES,    "bytes-max",    0,                UINT64_C(1) << 40, "B") /* level 3 */
 
 enum proto_quota {
 #define X(enum_name, name, min, max, unit) PROTO_QUOTA_##enum_name,

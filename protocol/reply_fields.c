@@ -28,7 +28,8 @@ FIELDS(fence, struct proto_fence_reply, FENCE)
 #define REQUEST(X)       \
     X(status, status, 1) \
     X(uint, token, 1)    \
-    X(uint, fence, 1)
+    X(uint, fence, 1)    \
+    X(uint, ahead, 3)
 FIELDS(request, struct proto_request_reply, REQUEST)
 
 #define UPGRADE(X)    \
@@ -66,25 +67,35 @@ FIELDS(refusal, struct proto_refusal, REFUSAL)
 
 /* ---- lock.get; a holder is also the body of HELD ---- */
 
-#define HOLDER(X)          \
-    X(uint, session_id, 1) \
-    X(text, owner, 1)      \
-    X(uint, token, 1)      \
-    X(uint, fence, 1)      \
-    X(mode, mode, 1)       \
-    X(uint32, permits, 1)  \
-    X(uint32, holds, 1)    \
-    X(uint, remaining_ms, 1)
+#define HOLDER(X)            \
+    X(uint, session_id, 1)   \
+    X(text, owner, 1)        \
+    X(uint, token, 1)        \
+    X(uint, fence, 1)        \
+    X(mode, mode, 1)         \
+    X(uint32, permits, 1)    \
+    X(uint32, holds, 1)      \
+    X(uint, remaining_ms, 1) \
+    X(age, held, 3)          \
+    X(text, identity, 3)     \
+    X(text, address, 3)      \
+    X(binary, note, 3)       \
+    X(uint32, blocked_by, 3) \
+    X(uint32, key_index, 3)
 FIELDS(holder, struct proto_holder, HOLDER)
 ROWS(holder, struct proto_lock_reply, holders, holders_shown, holders, PROTO_STATUS_HOLDERS_MAX)
 
-#define WAITER(X)          \
-    X(uint, session_id, 1) \
-    X(text, owner, 1)      \
-    X(uint, request_id, 1) \
-    X(mode, mode, 1)       \
-    X(uint32, permits, 1)  \
-    X(uint, remaining_ms, 1)
+#define WAITER(X)            \
+    X(uint, session_id, 1)   \
+    X(text, owner, 1)        \
+    X(uint, request_id, 1)   \
+    X(mode, mode, 1)         \
+    X(uint32, permits, 1)    \
+    X(uint, remaining_ms, 1) \
+    X(age, waited, 3)        \
+    X(text, identity, 3)     \
+    X(text, address, 3)      \
+    X(uint32, keys_count, 3)
 FIELDS(waiter, struct proto_waiter, WAITER)
 ROWS(waiter, struct proto_lock_reply, waiters, waiters_shown, waiters, PROTO_STATUS_HOLDERS_MAX)
 
@@ -93,31 +104,39 @@ ROWS(waiter, struct proto_lock_reply, waiters, waiters_shown, waiters, PROTO_STA
 #define PACK_waiters(member) pack_rows_waiter(p, version, m)
 #define TAKE_waiters(member) take_rows_waiter(r, m)
 
-#define LOCK(X)                    \
-    X(mode, mode, 1)               \
-    X(uint32, limit, 1)            \
-    X(uint32, permits_used, 1)     \
-    X(uint, fence, 1)              \
-    X(uint, holders_count, 1)      \
-    X(uint, waiters_count, 1)      \
-    X(uint, delay_remaining_ms, 1) \
-    X(optional, value, 1)          \
-    X(holders, holders, 1)         \
-    X(waiters, waiters, 1)
+#define LOCK(X)                       \
+    X(mode, mode, 1)                  \
+    X(uint32, limit, 1)               \
+    X(uint32, permits_used, 1)        \
+    X(uint, fence, 1)                 \
+    X(uint, holders_count, 1)         \
+    X(uint, waiters_count, 1)         \
+    X(uint, delay_remaining_ms, 1)    \
+    X(optional, value, 1)             \
+    X(holders, holders, 1)            \
+    X(waiters, waiters, 1)            \
+    X(uint, token, 3)                 \
+    X(uint, min_hold_remaining_ms, 3)
 FIELDS(lock, struct proto_lock_reply, LOCK)
 
 /* ---- lists ---- */
 
-#define LOCK_ROW(X)           \
-    X(text, key, 1)           \
-    X(mode, mode, 1)          \
-    X(uint, holders_count, 1) \
-    X(uint, waiters_count, 1) \
-    X(uint, fence, 1)         \
-    X(uint, session_id, 1)    \
-    X(text, owner, 1)         \
-    X(uint, remaining_ms, 1)  \
-    X(uint, delay_remaining_ms, 1)
+#define LOCK_ROW(X)                   \
+    X(text, key, 1)                   \
+    X(mode, mode, 1)                  \
+    X(uint, holders_count, 1)         \
+    X(uint, waiters_count, 1)         \
+    X(uint, fence, 1)                 \
+    X(uint, session_id, 1)            \
+    X(text, owner, 1)                 \
+    X(uint, remaining_ms, 1)          \
+    X(uint, delay_remaining_ms, 1)    \
+    X(uint, token, 3)                 \
+    X(uint, min_hold_remaining_ms, 3) \
+    X(age, held, 3)                   \
+    X(age, waited, 3)                 \
+    X(text, identity, 3)              \
+    X(text, address, 3)
 FIELDS(lock_row, struct proto_lock_row, LOCK_ROW)
 ROWS(lock_row, struct proto_lock_list_reply, rows, count, locks, PROTO_LIST_MAX)
 
@@ -138,7 +157,11 @@ FIELDS(lock_list, struct proto_lock_list_reply, LOCK_LIST)
     X(uint, grants_count, 1)    \
     X(uint, waits_count, 1)     \
     X(uint, last_request_id, 1) \
-    X(uint, ack_floor, 1)
+    X(uint, ack_floor, 1)       \
+    X(age, held, 3)             \
+    X(age, waited, 3)           \
+    X(text, identity, 3)        \
+    X(text, address, 3)
 FIELDS(session_row, struct proto_session_row, SESSION_ROW)
 ROWS(session_row, struct proto_session_list_reply, rows, count, sessions, PROTO_LIST_MAX)
 
@@ -159,13 +182,15 @@ FIELDS(session_list, struct proto_session_list_reply, SESSION_LIST)
     X(optional, observed, 2)
 FIELDS(access, struct proto_access_reply, ACCESS)
 
-#define IDENTITY_ROW(X)        \
-    X(text, identity, 2)       \
-    X(uint, sessions_count, 2) \
-    X(uint, grants_count, 2)   \
-    X(uint, waits_count, 2)    \
-    X(uint, password_id, 2)    \
-    X(uint, old_remaining_ms, 2)
+#define IDENTITY_ROW(X)          \
+    X(text, identity, 2)         \
+    X(uint, sessions_count, 2)   \
+    X(uint, grants_count, 2)     \
+    X(uint, waits_count, 2)      \
+    X(uint, password_id, 2)      \
+    X(uint, old_remaining_ms, 2) \
+    X(uint, closed_count, 3)     \
+    X(uint, bytes_count, 3)
 FIELDS(identity_row, struct proto_identity_row, IDENTITY_ROW)
 ROWS(identity_row, struct proto_identity_list_reply, rows, count, identities, PROTO_LIST_MAX)
 #define PACK_identity_rows(member) pack_rows_identity_row(p, version, m)

@@ -58,15 +58,18 @@ BODY(session_open, SESSION_OPEN)
 #define SESSION_RENEW(X) X(uint, ttl_ms, 1)
 BODY(session_renew, SESSION_RENEW)
 
-#define LOCK_ACQUIRE(X)   \
-    X(text, key, 1)       \
-    X(mode, mode, 1)      \
-    X(uint32, permits, 1) \
-    X(uint32, limit, 1)   \
-    X(uint, wait_ms, 1)   \
-    X(flag, reentrant, 1) \
-    X(uint, ttl_ms, 1)    \
-    X(optional, value, 1)
+#define LOCK_ACQUIRE(X)     \
+    X(text, key, 1)         \
+    X(mode, mode, 1)        \
+    X(uint32, permits, 1)   \
+    X(uint32, limit, 1)     \
+    X(uint, wait_ms, 1)     \
+    X(flag, reentrant, 1)   \
+    X(uint, ttl_ms, 1)      \
+    X(optional, value, 1)   \
+    X(binary, note, 3)      \
+    X(uint, min_hold_ms, 3) \
+    X(keys, also, 3)
 BODY(lock_acquire, LOCK_ACQUIRE)
 
 #define LOCK_EXTEND(X) \
@@ -120,7 +123,8 @@ BODY(request_get, REQUEST_GET)
 #define FORCE_RELEASE(X) \
     X(text, key, 1)      \
     X(uint, token, 1)    \
-    X(text, reason, 1)
+    X(text, reason, 1)   \
+    X(flag, opens, 3)
 BODY(force_release, FORCE_RELEASE)
 
 #define SESSION_KILL(X)    \

@@ -9,8 +9,6 @@
 
 #include "common/utf8.h"
 
-#define KEY_BYTES_RULE "[A-Za-z0-9._:/@-]"
-
 bool error_set(struct proto_error *error, enum proto_status status, const char *format, ...)
 {
     va_list arguments;
@@ -21,33 +19,9 @@ bool error_set(struct proto_error *error, enum proto_status status, const char *
     return false;
 }
 
-#define DIGITS  1, 1, 1, 1, 1, 1, 1, 1, 1, 1
-#define LETTERS DIGITS, DIGITS, 1, 1, 1, 1, 1, 1
-
-/* KEY_BYTES_RULE as a table: every request's key is checked, byte by byte. */
-static const uint8_t key_byte_valid[UINT8_MAX + 1] = {
-    ['A'] = LETTERS, ['a'] = LETTERS, ['0'] = DIGITS, ['.'] = 1, ['_'] = 1,
-    [':'] = 1,       ['/'] = 1,       ['@'] = 1,      ['-'] = 1,
-};
-
-static bool key_bytes_valid(struct proto_bytes key)
-{
-    for (uint32_t i = 0; i < key.size; i++) {
-        if (key_byte_valid[key.data[i]] == 0) {
-            return false;
-        }
-    }
-    return true;
-}
-
 struct proto_bytes proto_text(const char *text)
 {
     return (struct proto_bytes){(const uint8_t *)text, (uint32_t)strlen(text)};
-}
-
-bool proto_key_valid(struct proto_bytes key)
-{
-    return key.size >= PROTO_KEY_BYTES_MIN && key.size <= PROTO_KEY_BYTES_MAX && key_bytes_valid(key);
 }
 
 bool proto_text_valid(struct proto_bytes text, uint32_t size_min, uint32_t size_max)
@@ -74,7 +48,15 @@ static bool error_set_key(const char *field, struct proto_bytes key, int bytes_m
         return error_set(error, PROTO_STATUS_INVALID, "%s has %" PRIu32 " bytes; allowed are %d..%d", field,
                          key.size, bytes_min, PROTO_KEY_BYTES_MAX);
     }
-    return error_set(error, PROTO_STATUS_INVALID, "%s has a byte outside of " KEY_BYTES_RULE, field);
+    uint32_t at = proto_key_valid_bytes(key);
+    uint32_t point = 0;
+    if (utf8_decode(key.data + at, key.size - at, &point) == 0) {
+        return error_set(error, PROTO_STATUS_INVALID, "%s is not UTF-8 at byte %" PRIu32, field, at + 1);
+    }
+    return error_set(error, PROTO_STATUS_INVALID,
+                     "%s has the character U+%04" PRIX32 " at byte %" PRIu32
+                     "; allowed is UTF-8 without control characters, line separators and direction marks",
+                     field, point, at + 1);
 }
 
 static bool check_key(struct proto_bytes key, struct proto_error *error)
@@ -142,7 +124,7 @@ static bool check_value(struct proto_bytes value, struct proto_error *error)
 /* A prefix or a place in a list: like a key, but may be empty. */
 static bool check_key_part(const char *field, struct proto_bytes part, struct proto_error *error)
 {
-    if (part.size <= PROTO_KEY_BYTES_MAX && key_bytes_valid(part)) {
+    if (part.size <= PROTO_KEY_BYTES_MAX && proto_key_valid_bytes(part) == part.size) {
         return true;
     }
     return error_set_key(field, part, 0, error);
@@ -175,6 +157,16 @@ static bool check_permits(const struct proto_lock_acquire *acquire, struct proto
            check_range("permits", acquire->permits, 1, acquire->limit, error);
 }
 
+static bool check_version_3(const struct proto_lock_acquire *acquire, struct proto_error *error)
+{
+    if (!check_range("the size of note", acquire->note.size, 0, PROTO_NOTE_BYTES_MAX, error) ||
+        !check_range("min_hold_ms", acquire->min_hold_ms, 0, PROTO_MIN_HOLD_MS_MAX, error)) {
+        return false;
+    }
+    const char *conflict = proto_acquire_conflict(acquire);
+    return conflict == NULL || error_set(error, PROTO_STATUS_INVALID, "%s", conflict);
+}
+
 static bool check_acquire(const struct proto_lock_acquire *acquire, struct proto_error *error)
 {
     return check_key(acquire->key, error) &&
@@ -182,7 +174,8 @@ static bool check_acquire(const struct proto_lock_acquire *acquire, struct proto
            check_permits(acquire, error) &&
            (acquire->wait_ms == PROTO_WAIT_FOREVER ||
             check_range("wait_ms", acquire->wait_ms, 0, PROTO_WAIT_MS_MAX, error)) &&
-           check_ttl_or_zero(acquire->ttl_ms, error) && check_value(acquire->value, error);
+           check_ttl_or_zero(acquire->ttl_ms, error) && check_value(acquire->value, error) &&
+           check_version_3(acquire, error);
 }
 
 static bool check_open(const struct proto_session_open *open, struct proto_error *error)

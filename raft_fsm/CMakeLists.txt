@@ -17,8 +17,10 @@ lockstep_library(lockstep_fsm PURE
         rules/expiry.c
         rules/hand_on.c
         rules/lock.c
+        rules/min_hold.c
         rules/quota.c
         rules/session.c
+        rules/several_keys.c
         rules/succession.c
         rules/upgrade.c
         rules/waiter.c
@@ -27,8 +29,10 @@ lockstep_library(lockstep_fsm PURE
         snapshot/image.c
         snapshot/restore.c
         snapshot/restore_link.c
+        snapshot/restore_lock.c
         snapshot/restore_object.c
         snapshot/snapshot.c
+        state/ages.c
         state/change.c
         state/closure.c
         state/crowd.c
@@ -36,6 +40,7 @@ lockstep_library(lockstep_fsm PURE
         state/identity.c
         state/invariants.c
         state/objects.c
+        state/queue.c
         state/timer.c
     PUBLIC_LINK lockstep_protocol
     PRIVATE_LINK PkgConfig::xxhash PkgConfig::lz4 PkgConfig::msgpack)

@@ -33,18 +33,21 @@ struct fsm_identity {
     uint32_t passwords_count;
     struct fsm_password passwords[FSM_PASSWORDS_MAX]; /* the newest first */
     uint64_t sessions_count, grants_count, waits_count;
+    uint64_t closed_count, bytes_count; /* quota Q4, Q5 */
     char name[]; /* terminated */
 };
 
 /* Grows with each change of rules or passwords, also when a password ends. */
 uint64_t fsm_access_version(const struct fsm *fsm);
 const struct fsm_rules *fsm_rules(const struct fsm *fsm, enum fsm_rules_slot slot);
-/* NULL if it has no session and is in no rules. */
+/* NULL if it uses nothing and is in no rules. */
 const struct fsm_identity *fsm_identity_find(const struct fsm *fsm, struct proto_bytes name);
 
 /* The table of access.apply is a series of rows in order of name, each an array: [name, quota …]. */
-enum { FSM_ACCESS_TABLE_BYTES_MAX = PROTO_RULES_BYTES_MAX + PROTO_RULES_IDENTITIES_MAX * 64 };
+enum { FSM_ACCESS_TABLE_BYTES_MAX = PROTO_RULES_BYTES_MAX + PROTO_RULES_IDENTITIES_MAX * 80 };
 void fsm_access_table_add(struct proto_buffer *table, const char *name, const struct proto_quotas *quotas);
+/* The feature level that its quotas need; 0 if it is malformed. */
+unsigned fsm_access_table_level(struct proto_bytes table);
 
 struct fsm_session_view {
     uint64_t id; /* 0: there is no such session, or it is not alive */
@@ -58,10 +61,12 @@ struct fsm_session_view fsm_session_view(const struct fsm *fsm, uint64_t id, con
 /* Whether the session has a live grant of the lock. */
 bool fsm_session_holds(struct fsm *fsm, uint64_t session_id, struct proto_bytes key);
 
-/* The quota that a new session, or a new acquire, would exceed now; else PROTO_QUOTAS_COUNT.
+/* The quota that a new session, value or acquire would exceed now; else PROTO_QUOTAS_COUNT.
  * @param identity  NULL: one without sessions. */
-enum proto_quota fsm_quota_of_open(const struct fsm_identity *identity, const struct proto_quotas *quotas,
-                                   uint64_t ttl_ms);
+enum proto_quota fsm_quota_of_open(const struct fsm *fsm, const struct fsm_identity *identity,
+                                   const struct proto_quotas *quotas, const struct proto_session_open *open);
+enum proto_quota fsm_quota_of_value(const struct fsm *fsm, const struct fsm_identity *identity,
+                                    const struct proto_quotas *quotas, const struct proto_lock_set_value *set);
 enum proto_quota fsm_quota_of_acquire(struct fsm *fsm, const struct fsm_identity *identity,
                                       const struct proto_quotas *quotas, uint64_t session_id,
                                       const struct proto_lock_acquire *acquire);

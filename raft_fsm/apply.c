@@ -11,7 +11,8 @@
  *       room, else WINDOW_FULL.
  *       Then it is executed, and its answer remembered. What is refused on the way is not remembered, nor is
  *       LIMIT_REACHED.
- *   R5  Each command has exactly one effect FSM_REPLY or FSM_QUEUED. */
+ *   R5  Each command has exactly one effect FSM_REPLY or FSM_QUEUED.
+ *   R6  A command that needs a higher feature level changes nothing: UNSUPPORTED. A leader proposes none. */
 #include "raft_fsm/command_fields.h"
 #include "raft_fsm/state/state.h"
 
@@ -136,6 +137,12 @@ static void apply_in_session(struct fsm *fsm, struct call *call)
 static void apply_command(struct fsm *fsm, const struct fsm_command *command, uint32_t index)
 {
     struct call call = {.command = command, .index = index};
+    if (fsm->level < 3 && command_needs_level_3(command)) { /* R6 */
+        struct answer early = {
+            .kind = (uint8_t)command->kind, .status = PROTO_STATUS_UNSUPPORTED, .detail = FSM_DETAIL_LEVEL};
+        fsm_effect_reply(fsm, &call, &early, fsm->time_ms);
+        return;
+    }
     if (proto_operation_find((uint64_t)command->kind)->sent_by == PROTO_SESSION) {
         apply_in_session(fsm, &call);
         return;

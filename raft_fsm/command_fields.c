@@ -6,6 +6,7 @@
 #include <xxhash.h>
 
 #include "common/assert.h"
+#include "protocol/keys.h"
 #include "protocol/pack.h"
 #include "raft_fsm/levels.h"
 #include "raft_fsm/state/identity.h"
@@ -20,6 +21,7 @@ enum field_type {
     FIELD_TEXT,     /* min..max bytes of proto_text_valid() */
     FIELD_BYTES,    /* min..max bytes */
     FIELD_OPTIONAL, /* the same, or none: `flag` says which */
+    FIELD_KEYS,     /* further keys (protocol/keys.h), as an array */
 };
 
 struct field {
@@ -52,6 +54,9 @@ static const struct field lock_acquire[] = {
     {FIELD_FLAG,     1, AT(lock_acquire, reentrant),      ANY},
     {FIELD_PERIOD,   1, AT(lock_acquire, ttl_ms),         PROTO_TTL_MS_MIN, PROTO_TTL_MS_MAX, 0},
     {FIELD_OPTIONAL, 1, AT(lock_acquire, value),          0, PROTO_VALUE_BYTES_MAX, AT(lock_acquire, has_value)},
+    {FIELD_BYTES,    3, AT(lock_acquire, note),           0, PROTO_NOTE_BYTES_MAX, 0},
+    {FIELD_NUMBER,   3, AT(lock_acquire, min_hold_ms),    0, PROTO_MIN_HOLD_MS_MAX, 0},
+    {FIELD_KEYS,     3, AT(lock_acquire, also),           ANY},
 };
 static const struct field lock_extend[] = {
     {FIELD_KEY,      1, AT(lock_extend, key),             0, PROTO_KEY_BYTES_MAX, 0},
@@ -75,6 +80,7 @@ static const struct field force_release[] = {
     {FIELD_KEY,      1, AT(force_release, key),           0, PROTO_KEY_BYTES_MAX, 0},
     {FIELD_NUMBER,   1, AT(force_release, token),         ANY},
     {FIELD_TEXT,     1, AT(force_release, reason),        1, PROTO_REASON_BYTES_MAX, 0},
+    {FIELD_FLAG,     3, AT(force_release, opens),         ANY},
 };
 static const struct field session_kill[] = {
     {FIELD_NUMBER,   1, AT(session_kill, session_id),     ANY},
@@ -212,6 +218,9 @@ static void write_field(struct proto_buffer *buffer, const struct field *field, 
     case FIELD_BYTES:
         pack_binary(buffer, bytes_get(field, body));
         break;
+    case FIELD_KEYS:
+        proto_keys_pack(buffer, bytes_get(field, body));
+        break;
     }
 }
 
@@ -282,22 +291,41 @@ static bool read_field(struct cursor *in, const struct field *field, uint8_t *bo
     case FIELD_BYTES:
     case FIELD_OPTIONAL:
         return read_bytes(in, field, body);
+    case FIELD_KEYS: {
+        struct proto_bytes keys = cursor_keys(in);
+        memcpy(body + field->offset, &keys, sizeof keys);
+        return true; /* fields_agree() */
+    }
     }
     return false;
 }
 
 /* What one field's bounds cannot say. */
-static bool fields_agree(const struct fsm_command *command)
+static bool fields_agree(const struct fsm_command *command, unsigned version)
 {
     const struct proto_lock_acquire *acquire = &command->body.lock_acquire;
     if (command->kind == PROTO_ACCESS_APPLY) {
-        return fsm_access_table_valid(command->body.access_apply.table);
+        return fsm_access_table_level(command->body.access_apply.table) != 0;
+    }
+    if (command->kind == PROTO_CLUSTER_UPGRADE) {
+        return command->upgrade.level <= version;
     }
     if (command->kind != PROTO_LOCK_ACQUIRE) {
         return true;
     }
+    if (proto_acquire_conflict(acquire) != NULL) {
+        return false;
+    }
     return acquire->mode == PROTO_MODE_PERMITS ? acquire->permits >= 1 && acquire->permits <= acquire->limit
                                                : acquire->permits == 0 && acquire->limit == 0;
+}
+
+bool command_needs_level_3(const struct fsm_command *command)
+{
+    if (command->kind == PROTO_ACCESS_APPLY) {
+        return fsm_access_table_level(command->body.access_apply.table) >= 3;
+    }
+    return proto_needs_version_3(command->kind, &command->body) != NULL;
 }
 
 bool command_fields_read(struct cursor *in, struct fsm_command *command, unsigned version)
@@ -311,7 +339,8 @@ bool command_fields_read(struct cursor *in, struct fsm_command *command, unsigne
             return false;
         }
     }
-    return in->expected == NULL && fields_agree(command);
+    return in->expected == NULL && fields_agree(command, version) &&
+           (version >= 3 || !command_needs_level_3(command));
 }
 
 /* ---- the digest of a request ---- */
@@ -337,6 +366,7 @@ static uint64_t field_hash(const struct field *field, const uint8_t *body, uint6
     case FIELD_KEY:
     case FIELD_TEXT:
     case FIELD_BYTES:
+    case FIELD_KEYS:
         if (bytes_get(field, body).size == 0) {
             return 0;
         }

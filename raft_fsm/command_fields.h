@@ -19,6 +19,8 @@ void command_fields_write(struct proto_buffer *buffer, const struct fsm_command 
 /* Read them into a command whose kind is known and whose body is zero. @return false if they are malformed or a value is
  * out of its bounds. Bytes point into the input. */
 bool command_fields_read(struct cursor *in, struct fsm_command *command, unsigned version);
+/* Whether it has a key, a field or a quota that came with level 3. */
+bool command_needs_level_3(const struct fsm_command *command);
 /* What tells a repetition from another request under the same id. Never 0. Leaves out how long an acquire waits: clients
  * repeat an acquire that they gave up with a wait of 0. */
 uint32_t command_request_digest(const struct fsm_command *command);

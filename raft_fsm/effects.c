@@ -88,7 +88,10 @@ static void fill_reply(struct fsm *fsm, struct fsm_effect *effect, const struct 
 {
     fsm_answer_reply(answer, id, time_ms, &effect->reply);
     if (answer->status == PROTO_STATUS_HELD) {
-        effect->reply.body.holder.owner = keep(fsm, effect->reply.body.holder.owner);
+        struct proto_holder *holder = &effect->reply.body.holder;
+        holder->owner = keep(fsm, holder->owner);
+        holder->identity = keep(fsm, holder->identity);
+        holder->note = keep(fsm, holder->note);
     } else if (answer->status != PROTO_STATUS_OK && answer->detail == FSM_DETAIL_QUOTA) {
         effect->reply.body.refusal.detail = keep(fsm, proto_text(fsm->quota_text));
     }

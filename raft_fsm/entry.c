@@ -14,7 +14,7 @@
 #include "raft_fsm/state/state.h"
 
 enum {
-    OUTER_ELEMENTS = 3, /* of version 1: version, time, count; the commands follow. Version 2 has one more */
+    OUTER_ELEMENTS = 3, /* of version 1: version, time, count; the commands follow. Later ones have one more */
     OUTER_BYTES = 5,    /* array 32 */
     COUNT_BYTES = 5,    /* uint 32 */
 };
@@ -41,8 +41,8 @@ static void fill_fixed(uint8_t *at, uint8_t tag, uint32_t value)
     at[4] = (uint8_t)value;
 }
 
-static void begin(struct fsm_entry_writer *writer, struct proto_buffer *buffer, unsigned version,
-                  struct cluster_time time, uint64_t token_floor)
+void fsm_entry_begin_version(struct fsm_entry_writer *writer, struct proto_buffer *buffer, unsigned version,
+                             struct cluster_time time, uint64_t token_floor)
 {
     *writer = (struct fsm_entry_writer){.buffer = buffer, .version = version, .begin = buffer->size};
     uint8_t fixed[OUTER_BYTES];
@@ -61,13 +61,7 @@ static void begin(struct fsm_entry_writer *writer, struct proto_buffer *buffer, 
 
 void fsm_entry_begin(struct fsm_entry_writer *writer, struct proto_buffer *buffer, struct cluster_time time)
 {
-    begin(writer, buffer, 1, time, 0);
-}
-
-void fsm_entry_begin_2(struct fsm_entry_writer *writer, struct proto_buffer *buffer, struct cluster_time time,
-                       uint64_t token_floor)
-{
-    begin(writer, buffer, 2, time, token_floor);
+    fsm_entry_begin_version(writer, buffer, 1, time, 0);
 }
 
 static void write_ack_ranges(struct proto_buffer *buffer, const struct proto_ack_ranges *ranges)

@@ -1,7 +1,7 @@
 /* Log entries of commands <-> bytes.
  *
  *   msgpack array: [1, time_ms, count, command × count]                 level 1
- *                  [2, time_ms, token floor, count, command × count]    from level 2 on
+ *                  [level, time_ms, token floor, count, command × count]    from level 2 on
  *   command:       msgpack array [kind, request_id, session_id, proof, ack_floor, body], in session.open
  *                  [kind, 0, 0, 0, 0, body, digest]: 16 bytes (bin), the digest of the secret, never the secret
  *                  itself: the log holds no secrets. From version 2 on, its identity follows, if it has one
@@ -19,7 +19,7 @@
 #include "protocol/decode.h"
 #include "protocol/message.h"
 
-enum { FSM_ENTRY_VERSION_MAX = 2 };
+enum { FSM_ENTRY_VERSION_MAX = 3 };
 /* Tokens stay below 2^53, so that programs which keep numbers as doubles can compare them. */
 #define FSM_TOKEN_FLOOR_MAX ((UINT64_C(1) << 53) - 1)
 
@@ -60,9 +60,10 @@ struct fsm_entry_writer {
 };
 
 void fsm_entry_begin(struct fsm_entry_writer *writer, struct proto_buffer *buffer, struct cluster_time time);
-/* The same in version 2. `token_floor`: no later token is smaller; a new leader's first entry has it, others 0. */
-void fsm_entry_begin_2(struct fsm_entry_writer *writer, struct proto_buffer *buffer, struct cluster_time time,
-                       uint64_t token_floor);
+/* The same in any version. `token_floor`, from version 2 on: no later token is smaller; a new leader's first entry has it,
+ * others 0. */
+void fsm_entry_begin_version(struct fsm_entry_writer *writer, struct proto_buffer *buffer, unsigned version,
+                             struct cluster_time time, uint64_t token_floor);
 /* Append one command. @return false if it does not fit (bytes or FSM_ENTRY_COMMANDS_MAX): the entry is as before. */
 bool fsm_entry_add(struct fsm_entry_writer *writer, const struct fsm_command *command);
 /* Finish: patches the count. The entry is buffer->data[begin .. size). An entry without commands is valid: it only

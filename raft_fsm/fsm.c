@@ -58,9 +58,11 @@ struct fsm *fsm_create(void)
     fsm_pool_init(&fsm->rests_pool, sizeof(struct lock_rest));
     fsm_pool_init(&fsm->closures_pool, sizeof(struct closure));
     fsm_pool_init(&fsm->grants_pool, sizeof(struct grant));
-    fsm_pool_init(&fsm->waiters_pool, sizeof(struct waiter));
+    fsm_pool_init(&fsm->waiters_pool, sizeof(struct waiter) + sizeof(struct place));
+    fsm_pool_init(&fsm->wide_waiters_pool, sizeof(struct waiter) + PROTO_KEYS_MAX * sizeof(struct place));
     fsm_pool_init(&fsm->sessions_pool, sizeof(struct session));
     fsm_crowd_init(&fsm->crowd);
+    fsm_ages_init(&fsm->observed.grants);
     fsm_access_init(fsm);
     proto_buffer_init(&fsm->image, SIZE_MAX);
     return fsm;
@@ -72,18 +74,13 @@ static void discard_lock(struct fsm *fsm, struct lock *lock)
 {
     for (struct grant *grant = lock->grants; lock->holders_count > 0; lock->holders_count--) {
         struct grant *next = grant->lock_next;
-        fsm_pool_give(&fsm->grants_pool, grant);
+        fsm_grant_discard(fsm, grant);
         grant = next;
     }
     lock->grants = NULL;
     struct lock_rest *rest = lock->rest;
     if (rest != NULL) {
-        for (struct place *place = rest->queue; rest->waiters_count > 0; rest->waiters_count--) {
-            struct waiter *waiter = place->waiter;
-            place = place->next;
-            fsm_release(fsm, waiter->value, waiter->value_bytes);
-            fsm_pool_give(&fsm->waiters_pool, waiter);
-        }
+        fsm_queue_discard(fsm, rest);
         if (rest->closure != NULL) {
             fsm_pool_give(&fsm->closures_pool, rest->closure);
         }
@@ -120,8 +117,10 @@ void fsm_free(struct fsm *fsm)
     fsm_pool_done(&fsm->closures_pool);
     fsm_pool_done(&fsm->grants_pool);
     fsm_pool_done(&fsm->waiters_pool);
+    fsm_pool_done(&fsm->wide_waiters_pool);
     fsm_pool_done(&fsm->sessions_pool);
     fsm_pool_done(&fsm->crowd.seats);
+    fsm_ages_done(&fsm->observed.grants);
     fsm_timers_done(fsm);
     fsm_access_done(fsm);
     fsm_release(fsm, fsm->dirty, fsm->dirty_capacity * sizeof(struct object *));
@@ -169,7 +168,7 @@ void fsm_counts(const struct fsm *fsm, struct fsm_counts *ret_counts)
 {
     uint64_t bytes = fsm->bytes + fsm->image.capacity + fsm->crowd.seats.bytes + sizeof *fsm;
     bytes += fsm->rests_pool.bytes + fsm->closures_pool.bytes + fsm->grants_pool.bytes +
-             fsm->waiters_pool.bytes + fsm->sessions_pool.bytes;
+             fsm->waiters_pool.bytes + fsm->wide_waiters_pool.bytes + fsm->sessions_pool.bytes;
     for (size_t i = 0; i < FSM_LOCK_POOLS; i++) {
         bytes += fsm->locks_pool[i].bytes;
     }

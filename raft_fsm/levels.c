@@ -16,10 +16,11 @@
     .releases_per_entry = FSM_RELEASES_PER_ENTRY,               \
     .hand_ons_per_entry = FSM_HAND_ONS_PER_ENTRY,               \
     .retry_after_ms = 500
+#define LEVEL_2 LEVEL_1, .ack_ranges = FSM_ACK_RANGES_MAX
 
 const struct fsm_limits *fsm_limits_of(uint64_t level)
 {
-    static const struct fsm_limits levels[] = {{LEVEL_1}, {LEVEL_1, .ack_ranges = FSM_ACK_RANGES_MAX}};
+    static const struct fsm_limits levels[] = {{LEVEL_1}, {LEVEL_2}, {LEVEL_2}};
     _Static_assert(sizeof levels / sizeof levels[0] == FSM_LEVEL_MAX, "one row for each level");
     LOCKSTEP_ASSERT(level >= FSM_LEVEL_MIN && level <= FSM_LEVEL_MAX);
     return &levels[level - 1];

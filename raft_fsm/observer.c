@@ -18,6 +18,13 @@ uint64_t fsm_oldest_wait_ms(const struct fsm *fsm)
     return oldest == NULL ? 0 : fsm->time_ms - oldest->queued_ms;
 }
 
+uint64_t fsm_oldest_hold_ms(const struct fsm *fsm)
+{
+    uint64_t oldest_ms = fsm_ages_oldest_ms(&fsm->observed.grants);
+    LOCKSTEP_ASSERT((oldest_ms == UINT64_MAX) == (fsm->grants_count == 0));
+    return oldest_ms == UINT64_MAX ? 0 : fsm->time_ms - oldest_ms;
+}
+
 void fsm_trace_grants(struct fsm *fsm, fsm_grant_cb trace)
 {
     fsm->observed.trace = trace;
@@ -40,27 +47,25 @@ void fsm_trace_grant(const struct fsm *fsm, const struct grant *grant, const enu
     fsm->observed.trace(fsm->observed.ctx, &change);
 }
 
-void fsm_observe_grant(const struct fsm *fsm, const struct lock *lock, struct grant *grant)
+void fsm_observe_grant(struct fsm *fsm, const struct lock *lock, const struct grant *grant)
 {
-    grant->granted_ms = (uint32_t)fsm->time_ms;
+    fsm_ages_add(&fsm->observed.grants, grant->granted_ms);
     if (fsm->observed.by != NULL) {
         fsm->observed.by->granted(fsm->observed.ctx, (enum proto_mode)lock->mode);
     }
 }
 
-void fsm_observe_grant_end(const struct fsm *fsm, const struct grant *grant,
-                           enum proto_end_reason reason)
+void fsm_observe_grant_end(struct fsm *fsm, const struct grant *grant, enum proto_end_reason reason)
 {
+    fsm_ages_remove(&fsm->observed.grants, grant->granted_ms);
     fsm_trace_grant(fsm, grant, &reason);
     if (fsm->observed.by != NULL) {
-        uint32_t held_ms = (uint32_t)(fsm->time_ms - grant->granted_ms);
-        fsm->observed.by->grant_ended(fsm->observed.ctx, reason, held_ms);
+        fsm->observed.by->grant_ended(fsm->observed.ctx, reason, fsm->time_ms - grant->granted_ms);
     }
 }
 
 void fsm_observe_wait(struct fsm *fsm, struct waiter *waiter)
 {
-    waiter->queued_ms = fsm->time_ms;
     waiter->older = fsm->observed.newest;
     waiter->newer = NULL;
     *(waiter->older == NULL ? &fsm->observed.oldest : &waiter->older->newer) = waiter;

@@ -1,7 +1,7 @@
 /* What the state machine reports for metrics. None of it is replicated, and no command reads it.
  *
- * Snapshots do not record when a grant or a wait began. After a restore, both count from the time
- * of the snapshot. */
+ * Snapshots do not record when a grant or a wait began before level 3. After a restore, these count
+ * from the time of the snapshot. */
 #ifndef LOCKSTEP_RAFT_FSM_OBSERVER_H
 #define LOCKSTEP_RAFT_FSM_OBSERVER_H
 
@@ -12,8 +12,7 @@ struct fsm;
 /* Called from within fsm_apply(). The functions must not call the state machine. */
 struct fsm_observer {
     void (*granted)(void *ctx, enum proto_mode mode);
-    /* `held_ms` starts again at 0 after 49 days. */
-    void (*grant_ended)(void *ctx, enum proto_end_reason reason, uint32_t held_ms);
+    void (*grant_ended)(void *ctx, enum proto_end_reason reason, uint64_t held_ms);
     void (*wait_ended)(void *ctx, uint64_t waited_ms);
     void (*renewed)(void *ctx, uint64_t left_ms, uint64_t ttl_ms);
     void (*session_ended)(void *ctx, enum proto_end_reason reason);
@@ -36,5 +35,7 @@ void fsm_trace_grants(struct fsm *fsm, fsm_grant_cb trace);
 
 /* How long the oldest request in any queue has waited; 0 if all queues are empty. Constant time. */
 uint64_t fsm_oldest_wait_ms(const struct fsm *fsm);
+/* The same for the oldest grant; up to a second too much. */
+uint64_t fsm_oldest_hold_ms(const struct fsm *fsm);
 
 #endif

@@ -17,7 +17,7 @@ uint64_t fsm_size(const struct fsm *fsm)
     LOCKSTEP_ASSERT(fsm->bytes >= of_entries);
     return fsm->bytes - of_entries + fsm->lock_bytes + pool_size(&fsm->rests_pool) +
            pool_size(&fsm->grants_pool) + pool_size(&fsm->waiters_pool) + pool_size(&fsm->sessions_pool) +
-           pool_size(&fsm->closures_pool) + pool_size(&fsm->crowd.seats);
+           pool_size(&fsm->wide_waiters_pool) + pool_size(&fsm->closures_pool) + pool_size(&fsm->crowd.seats);
 }
 
 static uint32_t value_bytes(const struct lock *lock)
@@ -35,9 +35,15 @@ static enum fsm_growth growth_of_open(const struct fsm *fsm, const struct proto_
 
 static enum fsm_growth growth_of_acquire(const struct fsm *fsm, const struct proto_lock_acquire *body)
 {
-    const struct lock *lock = fsm_lock_find(fsm, body->key);
-    bool is_larger = lock == NULL || (body->has_value && body->value.size > value_bytes(lock));
-    return is_larger ? FSM_GROWTH_LARGE : FSM_GROWTH_SMALL;
+    struct proto_keys keys;
+    proto_acquire_keys(body, &keys);
+    for (uint32_t i = 0; i < keys.count; i++) {
+        const struct lock *lock = fsm_lock_find(fsm, keys.list[i]);
+        if (lock == NULL || (body->has_value && body->value.size > value_bytes(lock))) {
+            return FSM_GROWTH_LARGE;
+        }
+    }
+    return body->note.size > 0 ? FSM_GROWTH_LARGE : FSM_GROWTH_SMALL;
 }
 
 static enum fsm_growth growth_of_value(const struct fsm *fsm, const struct proto_lock_set_value *body)

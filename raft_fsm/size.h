@@ -15,7 +15,7 @@ uint64_t fsm_size(const struct fsm *fsm);
 enum fsm_growth {
     FSM_GROWTH_NONE,  /* it keeps, returns or removes something, or the state knows it already */
     FSM_GROWTH_SMALL, /* a session, or a grant or wait on a key that is there */
-    FSM_GROWTH_LARGE, /* a new key, or a value that is larger than the present one */
+    FSM_GROWTH_LARGE, /* a new key, a note, or a value that is larger than the present one */
 };
 
 /* What `request` may add. It changes nothing. @param digest  of the secret, if the operation carries one. */

@@ -32,6 +32,7 @@ lockstep_library(lockstep_core
         admission/caller.c
         admission/flood.c
         admission/scheduler.c
+        queries/addresses.c
         queries/cluster_backup.c
         queries/cluster_change.c
         queries/cluster_status.c

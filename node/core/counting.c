@@ -33,7 +33,7 @@ static void on_granted(void *ctx, enum proto_mode mode)
     core_metrics(ctx)->grants_total[mode]++;
 }
 
-static void on_grant_ended(void *ctx, enum proto_end_reason reason, uint32_t held_ms)
+static void on_grant_ended(void *ctx, enum proto_end_reason reason, uint64_t held_ms)
 {
     LOCKSTEP_ASSERT((unsigned)reason < METRICS_SERIES_GRANT_END);
     core_metrics(ctx)->grants_ended_total[reason]++;

@@ -9,6 +9,7 @@
 
 #include "node/core/replies.h"
 #include "node/core/core_state.h"
+#include "node/core/queries/addresses.h"
 #include "common/assert.h"
 
 /* ---- who waits ---- */
@@ -99,6 +100,12 @@ static void on_reply(struct core *core, struct proposed_entry *entry, const stru
     }
     if (request->connection != NULL) {
         note_session(core, request, &effect->reply);
+    }
+    if (effect->reply.status == PROTO_STATUS_HELD) {
+        struct proto_reply held = effect->reply;
+        held.body.holder.address = addresses_of_session(core, held.body.holder.session_id);
+        request_answer(core, request, &held);
+        return;
     }
     request_answer(core, request, &effect->reply);
 }

@@ -138,13 +138,27 @@ __attribute__((format(printf, 3, 4))) static bool refuse(struct core *core, stru
     return false;
 }
 
+/* The level never falls, so what passes here is applied at a level that knows it. */
+static bool admit_at_level(struct core *core, struct request *request)
+{
+    const struct proto_request *message = &request->message;
+    if (fsm_level(core->fsm) >= 3 || proto_operation_find(message->kind)->served_by != PROTO_LOG) {
+        return true;
+    }
+    const char *feature = proto_needs_version_3(message->kind, &message->body);
+    return feature == NULL || refuse(core, request, "%s needs feature level 3: run `lockstep cluster upgrade`", feature);
+}
+
 bool formation_admit_upgrade(struct core *core, struct request *request)
 {
     struct proto_cluster_upgrade *upgrade = &request->message.body.cluster_upgrade;
     if (request->message.kind != PROTO_CLUSTER_UPGRADE) {
-        return true;
+        return admit_at_level(core, request);
     }
     uint64_t level = upgrade->level == 0 ? FSM_LEVEL_MAX : upgrade->level;
+    if (level < 2) { /* no entry can say that */
+        return refuse(core, request, "level 1 is no upgrade; allowed are 2..%d", FSM_LEVEL_MAX);
+    }
     if (level < fsm_level(core->fsm) || level > FSM_LEVEL_MAX) {
         return refuse(core, request, "the cluster is at level %" PRIu64 " and this node supports up to %d",
                       fsm_level(core->fsm), FSM_LEVEL_MAX);

@@ -54,10 +54,25 @@ static void refuse(struct core *core, struct core_connection *connection, uint64
     core_connection_end(core, connection, "hello refused");
 }
 
-/* What both speak, or 0. */
-static uint64_t common_version(const struct proto_hello_request *hello)
+/* A leader of 0.2 rejects a relayed client of version 3. At feature level 3 there is no such member. */
+static uint64_t version_max(struct core *core)
 {
-    uint64_t version = hello->version_max < PROTO_VERSION_MAX ? hello->version_max : PROTO_VERSION_MAX;
+    if (formation_level(core) >= 3) {
+        return PROTO_VERSION_MAX;
+    }
+    core->replica.status(core->replica.ctx, &core->status);
+    for (unsigned i = 0; i < core->status.members_count; i++) {
+        if (formation_member_level_max(core, i) == 2) {
+            return 2;
+        }
+    }
+    return PROTO_VERSION_MAX;
+}
+
+/* What both speak, or 0. */
+static uint64_t common_version(const struct proto_hello_request *hello, uint64_t ours)
+{
+    uint64_t version = hello->version_max < ours ? hello->version_max : ours;
     return version >= hello->version_min && version >= PROTO_VERSION_MIN ? version : 0;
 }
 
@@ -91,11 +106,12 @@ void greeting_receive(struct core *core, struct core_connection *connection, str
         refuse(core, connection, 0, PROTO_STATUS_MALFORMED, error.detail);
         return;
     }
-    uint64_t version = common_version(&hello);
+    uint64_t ours = version_max(core);
+    uint64_t version = common_version(&hello, ours);
     if (version == 0) {
         (void)snprintf(detail, sizeof(detail),
-                       "this node speaks versions %d to %d, the client %" PRIu64 " to %" PRIu64,
-                       PROTO_VERSION_MIN, PROTO_VERSION_MAX, hello.version_min, hello.version_max);
+                       "this node speaks versions %d to %" PRIu64 ", the client %" PRIu64 " to %" PRIu64,
+                       PROTO_VERSION_MIN, ours, hello.version_min, hello.version_max);
         refuse(core, connection, 0, PROTO_STATUS_UNSUPPORTED, detail);
         return;
     }

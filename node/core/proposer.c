@@ -279,24 +279,24 @@ static void entry_note(struct proposed_entry *entry, struct request *request)
     entry->requests[entry->count++] = request;
 }
 
-/* Level 1 writes the entries of the first release, but for the one that ends it. */
-static bool wants_version_2(const struct core *core, const struct request *next)
+/* A level writes the entries of its own version, except for the one that ends it. */
+static unsigned version_for(const struct core *core, const struct request *next)
 {
-    return fsm_level(core->fsm) >= 2 || (next != NULL && next->message.kind == PROTO_CLUSTER_UPGRADE);
+    uint64_t level = fsm_level(core->fsm);
+    if (next != NULL && next->message.kind == PROTO_CLUSTER_UPGRADE && next->message.body.cluster_upgrade.level > level) {
+        level = next->message.body.cluster_upgrade.level;
+    }
+    return (unsigned)level;
 }
 
-static void entry_begin(struct core *core, struct proposed_entry *entry, struct fsm_entry_writer *writer, bool version_2)
+static void entry_begin(struct core *core, struct proposed_entry *entry, struct fsm_entry_writer *writer, unsigned version)
 {
     proto_buffer_clear(&entry->bytes);
     entry->sessions_count = 0;
     entry->count = 0;
     entry->forms = false;
     entry->time = core->clock.time;
-    if (version_2) {
-        fsm_entry_begin_2(writer, &entry->bytes, entry->time, formation_token_floor(core));
-    } else {
-        fsm_entry_begin(writer, &entry->bytes, entry->time);
-    }
+    fsm_entry_begin_version(writer, &entry->bytes, version, entry->time, version >= 2 ? formation_token_floor(core) : 0);
 }
 
 /* How many sessions the entries before it are expected to create. */
@@ -315,10 +315,10 @@ static struct request *entry_build(struct core *core, struct proposed_entry *ent
                                    uint64_t *round)
 {
     struct fsm_entry_writer writer;
-    bool version_2 = wants_version_2(core, next);
-    entry_begin(core, entry, &writer, version_2);
+    unsigned version = version_for(core, next);
+    entry_begin(core, entry, &writer, version);
     uint64_t sessions = sessions_before(&core->proposer, entry);
-    while (next != NULL && entry->bytes.size < core->options.entry_bytes_target && version_2 == wants_version_2(core, next)) {
+    while (next != NULL && entry->bytes.size < core->options.entry_bytes_target && version == version_for(core, next)) {
         struct fsm_command command;
         bool creates = pairing_predict(core, next, sessions + entry->sessions_count);
         command_of(core, next, &command);
@@ -391,7 +391,7 @@ bool proposer_form(struct core *core, struct local_time now, const struct fsm_up
     }
     struct fsm_entry_writer writer;
     struct proposed_entry *entry = entry_at(proposer, 0);
-    entry_begin(core, entry, &writer, true);
+    entry_begin(core, entry, &writer, (unsigned)upgrade->level);
     struct fsm_command command = {.kind = PROTO_CLUSTER_UPGRADE, .upgrade = *upgrade};
     bool added = fsm_entry_add(&writer, &command);
     LOCKSTEP_ASSERT(added);

@@ -113,7 +113,7 @@ static bool add_identity(struct parser *parser, char *word)
 
 static bool add_pattern(struct parser *parser, const char *word, enum rules_verb verb)
 {
-    if (strcmp(word, "*") != 0 && !proto_key_valid(proto_text(word))) {
+    if (strcmp(word, "*") != 0 && !(proto_key_valid(proto_text(word)) && proto_key_is_plain(proto_text(word)))) {
         return fail(parser,
                     "invalid pattern \"%.60s\"; allowed are a key (up to 256 of A-Z a-z 0-9 . _ : / @ -), "
                     "a prefix that ends with /, and * alone",

@@ -5,13 +5,37 @@
  *       NOT_FOUND if there was none. It brings no lock-delay, and ends none.
  *   A2  session.kill ends a session that is alive (SESSION_ENDED, KILLED, with the reason); NOT_FOUND if there is none.
  *   A3  epoch.raise makes every later token greater than any that the old epoch could have given: the state may come
- *       from a backup, and tokens given after the backup was made must not be given again. */
+ *       from a backup, and tokens given after the backup was made must not be given again.
+ *   A4  With `opens` (level 3), lock.force_release ends no grant. It ends the min_hold and the lock-delay of a key without
+ *       a holder, if the token is 0 or that of the last holder. It never ends the quiet time. These are two requests, so
+ *       that a repeated one does not end the holder first and its min_hold then. */
 #include "raft_fsm/state/state.h"
+
+/* A4 */
+static void force_open(struct fsm *fsm, const struct lock *found, uint64_t token, struct answer *ret)
+{
+    const struct closure *closure = found == NULL || found->grants != NULL ? NULL : fsm_closure_of(found);
+    if (closure == NULL || closure->session_id == 0 || (token != 0 && token != closure->token)) {
+        fsm_answer_status(ret, PROTO_STATUS_NOT_FOUND);
+        return;
+    }
+    struct lock *lock = fsm_lock_change(fsm, found);
+    fsm_min_hold_end(fsm, lock);
+    if (fsm_closure_of(lock) != NULL) {
+        fsm_lock_delay_end(fsm, lock);
+    }
+    fsm_lock_hand_on(fsm, lock);
+    fsm_answer_status(ret, PROTO_STATUS_OK);
+}
 
 void fsm_force_release(struct fsm *fsm, const struct call *call, struct answer *ret)
 {
     const struct proto_force_release *body = &call->command->body.force_release;
     const struct lock *found = fsm_lock_find(fsm, body->key);
+    if (body->opens) {
+        force_open(fsm, found, body->token, ret);
+        return;
+    }
     uint32_t holders = found == NULL ? 0 : found->holders_count;
     struct lock *lock = NULL;
     struct grant *grant = found == NULL ? NULL : found->grants;

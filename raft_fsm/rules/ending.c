@@ -39,11 +39,12 @@ void fsm_grant_end_with_session(struct fsm *fsm, struct grant *grant)
 {
     const struct session *session = grant->session;
     struct lock *lock = fsm_lock_change(fsm, grant->lock);
+    uint64_t token = grant->token;
     bool exclusive = lock->mode == PROTO_MODE_EXCLUSIVE;
     fsm_observe_grant_end(fsm, grant, (enum proto_end_reason)session->ended_reason);
     fsm_grant_end(fsm, grant);
     if (exclusive && session->ended_reason == PROTO_END_EXPIRED) {
-        fsm_lock_delay_begin(fsm, lock, session); /* E4 */
+        fsm_lock_delay_begin(fsm, lock, session, token); /* E4 */
     }
     fsm_lock_hand_on(fsm, lock);
 }
@@ -54,10 +55,8 @@ static bool free_portion(struct fsm *fsm, struct session *session)
     while (session->waits_count > 0 && fsm->releases_left > 0) {
         /* Only waits are left in the window, in order of request id. */
         struct waiter *waiter = session->window.list[0].answer.waiter;
-        struct lock *lock = fsm_lock_change(fsm, waiter->places[0].lock);
-        fsm_waiter_end_status(fsm, waiter, PROTO_STATUS_SESSION_EXPIRED);
-        fsm_lock_hand_on(fsm, lock);
-        fsm->releases_left--;
+        fsm_share_spend(&fsm->releases_left, waiter->places_count);
+        fsm_waiter_give_up(fsm, waiter, PROTO_STATUS_SESSION_EXPIRED);
     }
     while (session->grants_first != NULL && session->waits_count == 0 && fsm->releases_left > 0) {
         fsm_grant_end_with_session(fsm, session->grants_first);

@@ -6,7 +6,7 @@
  *       the token, the session and request id, the key.
  *   X3  At most `expiries_per_entry` (levels.h) in one entry. What is due and has not had its turn is dead all the same: a session
  *       answers nothing (session S1), a token is NOT_HELD, a wait is not granted. But a dead holder keeps the lock closed, and
- *       a lock-delay keeps it closed, until the turn comes.
+ *       a lock-delay or min_hold keeps it closed, until the turn comes.
  *   X4  A grant whose own lease ends brings no lock-delay: its session, so its client, is alive. */
 #include "raft_fsm/state/state.h"
 
@@ -26,16 +26,22 @@ static void expire_grant(struct fsm *fsm, struct grant *grant)
 
 static void expire_wait(struct fsm *fsm, struct waiter *waiter)
 {
-    struct lock *lock = fsm_lock_change(fsm, waiter->places[0].lock);
     bool of_session = waiter->session->ended;
-    fsm_waiter_end_status(fsm, waiter, of_session ? PROTO_STATUS_SESSION_EXPIRED : PROTO_STATUS_TIMED_OUT);
-    fsm_lock_hand_on(fsm, lock);
+    fsm_waiter_give_up(fsm, waiter, of_session ? PROTO_STATUS_SESSION_EXPIRED : PROTO_STATUS_TIMED_OUT);
 }
 
 static void expire_delay(struct fsm *fsm, struct closure *closure)
 {
     struct lock *lock = fsm_lock_change(fsm, closure->lock);
     fsm_lock_delay_end(fsm, lock);
+    fsm_lock_hand_on(fsm, lock);
+}
+
+static void expire_min_hold(struct fsm *fsm, struct closure *closure)
+{
+    struct lock *lock = fsm_lock_change(fsm, closure->lock);
+    fsm_min_hold_end(fsm, lock);
+    fsm_lock_delay_resume(fsm, lock);
     fsm_lock_hand_on(fsm, lock);
 }
 
@@ -59,7 +65,10 @@ void fsm_expiry_run(struct fsm *fsm)
             expire_wait(fsm, fsm_timer_waiter(timer));
             break;
         case FSM_TIMER_DELAY:
-            expire_delay(fsm, fsm_timer_delay(timer));
+            expire_delay(fsm, fsm_timer_closure(timer));
+            break;
+        case FSM_TIMER_MIN_HOLD:
+            expire_min_hold(fsm, fsm_timer_closure(timer));
             break;
         }
     }

@@ -13,7 +13,10 @@
  *   G5  A lock-delay closes a lock for everyone but a session with the key of the client that held it: that one is granted
  *       at once, past the queue, and ends the delay: it is the same client, back after its session expired. If it waits
  *       already, because it was back before the expiry of its session had its turn (expiry X3), it is granted then.
- *   G6  The front of the queue could not be granted, unless the lock is pending (G4).
+ *       A min_hold comes first (min_hold M1), and a request for several keys never passes (several_keys K2).
+ *   G6  The front of the queue could not be granted on all its keys, unless one of them is pending (G4, G7).
+ *   G7  When a request for several keys leaves its queues, one lock is handed on at once. Each other one that admits its new
+ *       front becomes pending. So one end can cause many others, but nothing recurses, and G4 bounds the work.
  *
  *   free <-> held --expiry of the session, with lock-delay--> delayed --its end--> free, handed on
  *        --the same, its client waits again--> held               +--acquire by the same client--> held */
@@ -21,15 +24,28 @@
 
 #include "raft_fsm/state/state.h"
 
-static void grant_to(struct fsm *fsm, struct lock *lock, struct waiter *waiter, const struct grant_wish *wish)
+void fsm_share_spend(uint32_t *share, uint32_t work)
 {
-    struct grant *grant = fsm_grant_create(fsm, lock, waiter->session, wish);
-    if (waiter->has_value) {
-        fsm_lock_put_value(fsm, lock, waiter->value, waiter->value_bytes);
-    }
+    *share -= work < *share ? work : *share;
+}
+
+/* `lock` is the one of its locks that the caller hands on. */
+static void grant_to(struct fsm *fsm, struct lock *lock, struct waiter *waiter)
+{
+    struct grant_wish wish = fsm_waiter_wish(waiter);
     struct answer answer = {.kind = PROTO_LOCK_ACQUIRE};
-    fsm_answer_grant(grant, &answer);
-    fsm_waiter_end(fsm, waiter, &answer);
+    for (uint32_t i = 0; i < waiter->places_count; i++) {
+        struct lock *each = fsm_lock_change(fsm, waiter->places[i].lock);
+        const struct grant *grant = fsm_grant_create(fsm, each, waiter->session, &wish);
+        if (i == 0) {
+            fsm_answer_grant(grant, &answer); /* several_keys K4 */
+        }
+    }
+    if (waiter->has_value) {
+        struct proto_bytes value = {waiter->value, waiter->value_bytes};
+        fsm_lock_put_value(fsm, lock, value, waiter->session->identity);
+    }
+    fsm_waiter_end(fsm, waiter, lock, &answer);
 }
 
 /* ---- lock-delay ---- */
@@ -42,25 +58,25 @@ static struct waiter *waiter_of_client(const struct fsm *fsm, const struct lock 
     bool waits = session != NULL && fsm_session_alive(fsm, session) && session->waits_count > 0;
     for (uint32_t i = 0; waits && i < session->window.count; i++) {
         const struct answer *answer = &session->window.list[i].answer;
-        if (answer->status == PROTO_STATUS_QUEUED && answer->waiter->places[0].lock == lock &&
-            answer->waiter->deadline_ms > fsm->time_ms) {
+        if (answer->status == PROTO_STATUS_QUEUED && answer->waiter->places_count == 1 &&
+            answer->waiter->places[0].lock == lock && answer->waiter->deadline_ms > fsm->time_ms) {
             return answer->waiter;
         }
     }
     return NULL;
 }
 
-void fsm_lock_delay_begin(struct fsm *fsm, struct lock *lock, const struct session *session)
+void fsm_lock_delay_begin(struct fsm *fsm, struct lock *lock, const struct session *session, uint64_t token)
 {
     uint64_t until_ms = session->ended_ms + session->lock_delay_ms;
     if (until_ms <= fsm->time_ms) {
         return;
     }
     LOCKSTEP_ASSERT(lock->grants == NULL);
-    struct waiter *back = waiter_of_client(fsm, lock, session->digest);
+    bool has_min_hold = fsm_closure_of(lock) != NULL;
+    struct waiter *back = has_min_hold ? NULL : waiter_of_client(fsm, lock, session->digest);
     if (back != NULL) {
-        struct grant_wish wish = fsm_waiter_wish(back);
-        grant_to(fsm, lock, back, &wish);
+        grant_to(fsm, lock, back);
         return;
     }
     struct closure *closure = fsm_closure_get(fsm, lock);
@@ -68,6 +84,10 @@ void fsm_lock_delay_begin(struct fsm *fsm, struct lock *lock, const struct sessi
     closure->session_id = session->id;
     memcpy(closure->delay_digest, session->digest, sizeof closure->delay_digest);
     fsm_timer_set(fsm, &closure->delay_timer, FSM_TIMER_DELAY);
+    if (fsm->level >= 3) {
+        closure->token = token;
+        fsm_closure_charge(closure, session->identity);
+    }
 }
 
 void fsm_lock_delay_end(struct fsm *fsm, struct lock *lock)
@@ -81,7 +101,18 @@ void fsm_lock_delay_end(struct fsm *fsm, struct lock *lock)
 bool fsm_lock_delay_is_of(const struct lock *lock, const struct session *session)
 {
     const struct closure *closure = fsm_closure_of(lock);
-    return closure != NULL && memcmp(closure->delay_digest, session->digest, sizeof session->digest) == 0;
+    return closure != NULL && closure->min_hold_until_ms == 0 &&
+           memcmp(closure->delay_digest, session->digest, sizeof session->digest) == 0;
+}
+
+void fsm_lock_delay_resume(struct fsm *fsm, struct lock *lock)
+{
+    const struct closure *closure = fsm_closure_of(lock);
+    struct waiter *back = closure == NULL ? NULL : waiter_of_client(fsm, lock, closure->delay_digest);
+    if (back != NULL) {
+        fsm_lock_delay_end(fsm, lock);
+        grant_to(fsm, lock, back);
+    }
 }
 
 /* ---- handing on ---- */
@@ -100,25 +131,39 @@ static enum proto_status dead_status(const struct fsm *fsm, const struct waiter 
     return fsm_session_alive(fsm, session) ? PROTO_STATUS_OK : PROTO_STATUS_SESSION_EXPIRED;
 }
 
-static bool can_never_be_admitted(const struct lock *lock, const struct grant_wish *wish)
+static bool can_never_be_admitted(const struct lock *lock, const struct waiter *waiter)
 {
-    return lock->limit != 0 && wish->limit != 0 && lock->limit != wish->limit;
+    return lock->limit != 0 && waiter->limit != 0 && lock->limit != waiter->limit;
+}
+
+bool fsm_waiter_can_be_granted(const struct fsm *fsm, const struct waiter *waiter)
+{
+    struct grant_wish wish = fsm_waiter_wish(waiter);
+    for (uint32_t i = 0; i < waiter->places_count; i++) {
+        const struct place *place = &waiter->places[i];
+        if (!fsm_place_is_first(place) || !fsm_lock_admits(fsm, place->lock, &wish)) {
+            return false;
+        }
+    }
+    return true;
 }
 
 /* One step at the front of the queue. @return false if the front has to stay. */
 static bool step(struct fsm *fsm, struct lock *lock)
 {
     struct waiter *waiter = lock->rest->queue->waiter;
-    struct grant_wish wish = fsm_waiter_wish(waiter);
     enum proto_status status = dead_status(fsm, waiter);
-    if (status != PROTO_STATUS_OK) {
-        fsm_waiter_end_status(fsm, waiter, status);
-    } else if (can_never_be_admitted(lock, &wish)) {
-        fsm_waiter_end_status(fsm, waiter, PROTO_STATUS_REFUSED);
-    } else if (fsm_lock_admits(fsm, lock, &wish)) {
-        grant_to(fsm, lock, waiter, &wish);
-    } else {
+    if (status == PROTO_STATUS_OK && can_never_be_admitted(lock, waiter)) {
+        status = PROTO_STATUS_REFUSED;
+    }
+    if (status == PROTO_STATUS_OK && !fsm_waiter_can_be_granted(fsm, waiter)) {
         return false;
+    }
+    fsm_share_spend(&fsm->hand_ons_left, waiter->places_count - 1U); /* G4: each further key is work */
+    if (status == PROTO_STATUS_OK) {
+        grant_to(fsm, lock, waiter);
+    } else {
+        fsm_waiter_end(fsm, waiter, lock, &(struct answer){.kind = PROTO_LOCK_ACQUIRE, .status = (uint8_t)status});
     }
     return true;
 }
@@ -132,11 +177,16 @@ static void set_pending(struct fsm *fsm, struct lock *lock)
     }
 }
 
+/* May free the lock. */
 static void set_finished(struct fsm *fsm, struct lock *lock)
 {
     if (lock->rest != NULL && lock->rest->pending_number != 0) {
         fsm_pending_remove(fsm, lock);
         fsm_lock_trim(fsm, lock);
+    }
+    fsm_quiet_leave(fsm, lock);
+    if (fsm_lock_unused(lock)) {
+        fsm_lock_free(fsm, lock);
     }
 }
 
@@ -151,12 +201,22 @@ void fsm_lock_hand_on(struct fsm *fsm, struct lock *lock)
         if (!step(fsm, lock)) {
             break;
         }
-        fsm->hand_ons_left -= !first;
+        fsm_share_spend(&fsm->hand_ons_left, !first);
         first = false;
     }
     set_finished(fsm, lock);
-    if (fsm_lock_unused(lock)) {
-        fsm_lock_free(fsm, lock);
+}
+
+/* G7 */
+void fsm_lock_hand_on_later(struct fsm *fsm, struct lock *lock)
+{
+    if (!fsm_lock_has_waiters(lock)) {
+        set_finished(fsm, lock);
+        return;
+    }
+    struct grant_wish wish = fsm_waiter_wish(lock->rest->queue->waiter);
+    if (fsm_lock_admits(fsm, lock, &wish)) {
+        set_pending(fsm, lock);
     }
 }
 

@@ -2,8 +2,8 @@
  *
  *   L1  A request is granted at its arrival only if nobody waits and the mode admits it; else it is HELD (wait 0) or
  *       queued. The mode admits: anything on a free lock; shared beside shared; permits beside permits while
- *       the sum stays within the limit. Nothing while a lock-delay runs (but see hand_on G5), or in the quiet time
- *       (succession N2).
+ *       the sum stays within the limit. Nothing while a lock-delay runs (but see hand_on G5), during a min_hold
+ *       (min_hold M1), or in the quiet time (succession N2).
  *   L2  A grant is known by its token, not by its session: a session that asks twice competes with itself, because
  *       ownership belongs to the client's handle. Only `reentrant` joins a grant that the session has.
  *   L3  Reentrant: the first live grant (by token) that has the same mode, permits and limit, or is exclusive where shared
@@ -17,8 +17,10 @@
  *   L7  All holders of permits and all who wait for them agree on the limit; who arrives with another one gets
  *       LIMIT_MISMATCH.
  *   L8  What names a token that is not a live grant of this session on this key changes nothing: NOT_HELD.
- *   L9  A lock's value belongs to its holder to set, and outlives the grant. A lock without holder, waiter, delay and
- *       value is not kept. */
+ *   L9  A lock's value belongs to its holder to set, and outlives the grant. A lock without holder, waiter, closure and
+ *       value is not kept.
+ *   L10  A grant's note comes with the acquire, never changes, and ends with the grant. From level 3 on, the time of a grant is
+ *       replicated. */
 #include "raft_fsm/state/state.h"
 
 /* ---- grants ---- */
@@ -57,7 +59,10 @@ struct grant *fsm_grant_create(struct fsm *fsm, struct lock *lock, struct sessio
                                const struct grant_wish *wish)
 {
     LOCKSTEP_ASSERT(fsm_session_alive(fsm, session) && !fsm_is_quiet(fsm));
-    struct grant *grant = fsm_pool_take(&fsm->grants_pool);
+    LOCKSTEP_ASSERT(fsm_lock_admits(fsm, lock, wish));
+    struct grant *grant = fsm_grant_allocate(fsm, wish->note);
+    grant->granted_ms = fsm->time_ms;
+    grant->timed = fsm->level >= 3;
     grant->token = next_token(fsm);
     grant->holds = 1;
     grant->permits = wish->permits;
@@ -73,12 +78,18 @@ struct grant *fsm_grant_create(struct fsm *fsm, struct lock *lock, struct sessio
     fsm_grant_link_session(fsm, grant, session);
     fsm_trace_grant(fsm, grant, NULL);
     fsm_timer_set(fsm, &grant->timer, FSM_TIMER_GRANT);
+    if (wish->min_hold_ms != 0) {
+        fsm_min_hold_begin(fsm, grant, wish->min_hold_ms);
+    }
     return grant;
 }
 
 void fsm_grant_end(struct fsm *fsm, struct grant *grant)
 {
     struct lock *lock = grant->lock;
+    if (fsm_closure_of(lock) != NULL) {
+        fsm_closure_charge(lock->rest->closure, grant->session->identity);
+    }
     fsm_grant_free(fsm, grant);
     if (lock->grants == NULL) {
         lock->mode = PROTO_MODE_EXCLUSIVE;
@@ -171,13 +182,15 @@ static const struct grant *find(struct fsm *fsm, const struct search *search)
 
 /* ---- acquire ---- */
 
-static struct grant_wish wish_of(const struct proto_lock_acquire *body)
+struct grant_wish fsm_acquire_wish(const struct proto_lock_acquire *body)
 {
     bool permits = body->mode == PROTO_MODE_PERMITS;
     return (struct grant_wish){.mode = (uint8_t)body->mode,
                                .permits = permits ? (uint16_t)body->permits : 0,
                                .limit = permits ? (uint16_t)body->limit : 0,
-                               .ttl_ms = body->ttl_ms};
+                               .ttl_ms = body->ttl_ms,
+                               .min_hold_ms = body->min_hold_ms,
+                               .note = body->note};
 }
 
 static void join(struct fsm *fsm, const struct grant *found, const struct proto_lock_acquire *body,
@@ -197,7 +210,7 @@ static void join(struct fsm *fsm, const struct grant *found, const struct proto_
         fsm_timer_set(fsm, &grant->timer, FSM_TIMER_GRANT);
     }
     if (body->has_value) {
-        fsm_lock_put_value(fsm, lock, body->value.data, body->value.size);
+        fsm_lock_put_value(fsm, lock, body->value, grant->session->identity);
     }
     fsm_answer_grant(grant, ret);
 }
@@ -207,7 +220,7 @@ static bool acquire_again(struct fsm *fsm, const struct lock *lock, const struct
                           struct answer *ret)
 {
     const struct proto_lock_acquire *body = &call->command->body.lock_acquire;
-    struct grant_wish wish = wish_of(body);
+    struct grant_wish wish = fsm_acquire_wish(body);
     struct search search = {.lock = lock, .session = call->session};
     if (find(fsm, &search) == NULL) {
         return false;
@@ -225,10 +238,10 @@ static bool acquire_again(struct fsm *fsm, const struct lock *lock, const struct
 static void acquire_now(struct fsm *fsm, struct lock *lock, const struct call *call, struct answer *ret)
 {
     const struct proto_lock_acquire *body = &call->command->body.lock_acquire;
-    struct grant_wish wish = wish_of(body);
+    struct grant_wish wish = fsm_acquire_wish(body);
     struct grant *grant = fsm_grant_create(fsm, lock, call->session, &wish);
     if (body->has_value) {
-        fsm_lock_put_value(fsm, lock, body->value.data, body->value.size);
+        fsm_lock_put_value(fsm, lock, body->value, grant->session->identity);
     }
     fsm_answer_grant(grant, ret);
 }
@@ -243,28 +256,43 @@ static struct lock *create_lock(struct fsm *fsm, const struct call *call, struct
     return fsm_lock_create(fsm, call->command->body.lock_acquire.key);
 }
 
-/* Who is in the way: the first holder; or, while a lock-delay runs, the session whose end began it. Nobody in the quiet time. */
-static void answer_held(struct fsm *fsm, const struct lock *lock, struct answer *ret)
+/* Why a lock without a holder is not free. The token stays 0: released programs tell by it that nobody holds. */
+static void describe_closed(const struct fsm *fsm, const struct lock *lock, struct proto_holder *holder)
+{
+    const struct closure *closure = lock == NULL ? NULL : fsm_closure_of(lock);
+    uint64_t until_ms = closure != NULL ? fsm_closure_until_ms(closure) : fsm_quiet_until_ms(fsm);
+    holder->remaining_ms = until_ms > fsm->time_ms ? until_ms - fsm->time_ms : 0;
+    holder->session_id = closure != NULL ? closure->session_id : 0;
+    if (fsm->level < 3) {
+        return;
+    }
+    if (holder->session_id != 0) {
+        holder->blocked_by = until_ms == closure->min_hold_until_ms ? PROTO_BLOCKED_BY_MIN_HOLD
+                                                                    : PROTO_BLOCKED_BY_LOCK_DELAY;
+    } else if (until_ms != 0 || lock == NULL) {
+        holder->blocked_by = PROTO_BLOCKED_BY_QUIET_TIME;
+    } else {
+        holder->blocked_by = PROTO_BLOCKED_BY_QUEUE;
+    }
+}
+
+void fsm_answer_held(struct fsm *fsm, const struct lock *lock, uint32_t key_index, struct answer *ret)
 {
     struct proto_holder *holder = &fsm->holder;
-    *holder = (struct proto_holder){.mode = (enum proto_mode)lock->mode, .fence = lock->fence};
-    uint64_t until_ms = fsm_quiet_until_ms(fsm);
-    if (lock->grants != NULL) {
-        const struct grant *grant = lock->grants;
-        const struct session *session = grant->session;
-        holder->session_id = session->id;
-        holder->owner = (struct proto_bytes){.data = session->owner, .size = session->owner_bytes};
-        holder->token = grant->token;
-        holder->permits = grant->permits;
-        holder->holds = grant->holds;
-        until_ms = session->ended ? 0 : fsm_grant_deadline(grant);
-    } else if (fsm_closure_of(lock) != NULL) {
-        holder->session_id = lock->rest->closure->session_id;
-        until_ms = lock->rest->closure->delay_until_ms;
+    if (lock != NULL && lock->grants != NULL) {
+        *holder = fsm_holder_of(fsm, fsm_time(fsm), lock->grants);
+    } else {
+        *holder = (struct proto_holder){.mode = PROTO_MODE_EXCLUSIVE};
+        describe_closed(fsm, lock, holder);
     }
-    holder->remaining_ms = until_ms > fsm->time_ms ? until_ms - fsm->time_ms : 0;
+    holder->key_index = key_index;
     fsm_answer_status(ret, PROTO_STATUS_HELD);
     ret->holder = holder;
+}
+
+static uint32_t carried_bytes(const struct lock *lock)
+{
+    return lock->rest == NULL ? 0 : lock->rest->carried_bytes;
 }
 
 static void acquire_blocked(struct fsm *fsm, const struct lock *lock, const struct call *call,
@@ -272,18 +300,19 @@ static void acquire_blocked(struct fsm *fsm, const struct lock *lock, const stru
 {
     const struct proto_lock_acquire *body = &call->command->body.lock_acquire;
     uint32_t waiters = lock->rest == NULL ? 0 : lock->rest->waiters_count;
-    uint32_t waiting_bytes = lock->rest == NULL ? 0 : lock->rest->waiting_bytes;
+    uint32_t bytes = carried_bytes(lock) + body->value.size + body->note.size;
     bool full = lock->holders_count >= fsm->limits->holders_per_lock && lock->mode == body->mode && waiters == 0;
     if (body->wait_ms == 0 && full) {
         fsm_answer_limit(fsm, ret, PROTO_STATUS_LIMIT_REACHED, FSM_DETAIL_HOLDERS);
     } else if (body->wait_ms == 0) {
-        answer_held(fsm, lock, ret);
+        fsm_answer_held(fsm, lock, 0, ret);
     } else if (waiters >= fsm->limits->waiters_per_lock) {
         fsm_answer_limit(fsm, ret, PROTO_STATUS_LIMIT_REACHED, FSM_DETAIL_WAITERS);
-    } else if (waiting_bytes + body->value.size > fsm->limits->waiting_bytes_per_lock) {
+    } else if (bytes > fsm->limits->waiting_bytes_per_lock) {
         fsm_answer_limit(fsm, ret, PROTO_STATUS_LIMIT_REACHED, FSM_DETAIL_VALUES);
     } else {
-        ret->waiter = fsm_waiter_create(fsm, fsm_lock_change(fsm, lock), call);
+        struct lock *mutable = fsm_lock_change(fsm, lock);
+        ret->waiter = fsm_waiter_create(fsm, &mutable, 1, call);
         fsm_answer_status(ret, PROTO_STATUS_QUEUED);
     }
 }
@@ -292,9 +321,8 @@ static void acquire_blocked(struct fsm *fsm, const struct lock *lock, const stru
 static const struct lock *close_in_quiet_time(struct fsm *fsm, const struct lock *found, const struct call *call,
                                               struct answer *ret)
 {
-    static const struct lock free_lock = {.mode = PROTO_MODE_EXCLUSIVE};
     if (call->command->body.lock_acquire.wait_ms == 0) {
-        answer_held(fsm, found == NULL ? &free_lock : found, ret);
+        fsm_answer_held(fsm, found, 0, ret);
         return NULL;
     }
     struct lock *lock = found == NULL ? create_lock(fsm, call, ret) : fsm_lock_change(fsm, found);
@@ -308,6 +336,10 @@ void fsm_lock_acquire(struct fsm *fsm, const struct call *call, struct answer *r
 {
     const struct proto_lock_acquire *body = &call->command->body.lock_acquire;
     if (!fsm_quota_admits_acquire(fsm, call, ret)) {
+        return;
+    }
+    if (body->also.size > 0) {
+        fsm_several_acquire(fsm, call, ret);
         return;
     }
     const struct lock *lock = fsm_lock_find(fsm, body->key);
@@ -327,9 +359,11 @@ void fsm_lock_acquire(struct fsm *fsm, const struct call *call, struct answer *r
     if (body->reentrant && acquire_again(fsm, lock, call, ret)) {
         return;
     }
-    struct grant_wish wish = wish_of(body);
+    struct grant_wish wish = fsm_acquire_wish(body);
     if (wish.limit != 0 && lock->limit != 0 && wish.limit != lock->limit) { /* L7 */
         fsm_answer_status(ret, PROTO_STATUS_LIMIT_MISMATCH);
+    } else if (body->note.size > 0 && carried_bytes(lock) + body->note.size > fsm->limits->waiting_bytes_per_lock) {
+        fsm_answer_limit(fsm, ret, PROTO_STATUS_LIMIT_REACHED, FSM_DETAIL_NOTES);
     } else if (fsm_lock_delay_is_of(lock, call->session)) {
         struct lock *mutable = fsm_lock_change(fsm, lock);
         fsm_lock_delay_end(fsm, mutable);
@@ -356,6 +390,9 @@ bool fsm_session_holds(struct fsm *fsm, uint64_t session_id, struct proto_bytes 
 
 bool fsm_acquire_would_wait(struct fsm *fsm, uint64_t session_id, const struct proto_lock_acquire *acquire)
 {
+    if (acquire->also.size > 0) {
+        return fsm_several_would_wait(fsm, acquire);
+    }
     const struct lock *lock = acquire->wait_ms == 0 ? NULL : fsm_lock_find(fsm, acquire->key);
     if (lock == NULL || fsm_is_quiet(fsm)) {
         return acquire->wait_ms != 0 && fsm_is_quiet(fsm);
@@ -365,7 +402,7 @@ bool fsm_acquire_would_wait(struct fsm *fsm, uint64_t session_id, const struct p
         (fsm_lock_delay_is_of(lock, session) || (acquire->reentrant && fsm_session_holds(fsm, session_id, acquire->key)))) {
         return false;
     }
-    struct grant_wish wish = wish_of(acquire);
+    struct grant_wish wish = fsm_acquire_wish(acquire);
     return fsm_lock_has_waiters(lock) || !fsm_lock_admits(fsm, lock, &wish);
 }
 
@@ -438,6 +475,9 @@ void fsm_lock_set_value(struct fsm *fsm, const struct call *call, struct answer 
         fsm_answer_status(ret, PROTO_STATUS_NOT_HELD);
         return;
     }
-    fsm_lock_put_value(fsm, grant->lock, body->value.data, body->value.size);
+    if (!fsm_quota_admits_value(fsm, call, ret)) {
+        return;
+    }
+    fsm_lock_put_value(fsm, grant->lock, body->value, call->session->identity);
     fsm_answer_status(ret, PROTO_STATUS_OK);
 }

@@ -42,7 +42,7 @@ static void open_again(struct fsm *fsm, const struct session *found, const struc
                        struct answer *ret)
 {
     struct session *session = fsm_session_change(fsm, found);
-    session->lock_delay_ms = body->lock_delay_ms;
+    session->lock_delay_ms = fsm_quota_lock_delay(fsm, session, body->lock_delay_ms);
     fsm_session_set_owner(fsm, session, body->owner);
     fsm_observe_renewal(fsm, session);
     renew(fsm, session, body->ttl_ms);

@@ -9,7 +9,7 @@
  *       the oldest are forgotten.
  *   N5  A copy replaces no formation and knows no former member. So it tells nobody to stop, and no client moves to it.
  *   N6  The advice for the quiet time counts all that a caller may still trust: sessions, grants, the grants that waiters may have
- *       got since, lock-delays, and the rest of an earlier quiet time. */
+ *       got since, lock-delays, min_holds, and the rest of an earlier quiet time. */
 #include "raft_fsm/rules/succession.h"
 
 #include <string.h>
@@ -39,7 +39,10 @@ static void take_values(struct fsm *next, const struct fsm *fsm)
     fsm_tree_walk(&walk, &fsm->locks, NULL, true);
     for (const struct lock *lock; (lock = next_with_value(&walk)) != NULL;) {
         struct proto_bytes key = {.data = lock->key, .size = lock->key_bytes};
-        fsm_lock_put_value(next, fsm_lock_create(next, key), lock->rest->value, lock->rest->value_bytes);
+        struct proto_bytes value = {.data = lock->rest->value, .size = lock->rest->value_bytes};
+        const struct fsm_identity *by = lock->rest->value_identity;
+        fsm_lock_put_value(next, fsm_lock_create(next, key), value,
+                           by == NULL ? NULL : fsm_identity_get(next, proto_text(by->name)));
     }
 }
 
@@ -89,6 +92,15 @@ void fsm_quiet_close(struct fsm *fsm, struct lock *lock)
     if (closure->delay_until_ms == 0) {
         closure->delay_until_ms = fsm->quiet_until_ms;
         fsm_timer_set(fsm, &closure->delay_timer, FSM_TIMER_DELAY);
+    }
+}
+
+/* Before level 3, each wait that was given up left a lock behind, which no quota counted. */
+void fsm_quiet_leave(struct fsm *fsm, struct lock *lock)
+{
+    const struct closure *closure = fsm_closure_of(lock);
+    if (closure != NULL && closure->session_id == 0 && !fsm_lock_has_waiters(lock) && fsm->level >= 3) {
+        fsm_lock_delay_end(fsm, lock);
     }
 }
 
@@ -144,10 +156,12 @@ static uint64_t belief_of_grants(const struct fsm *fsm, const struct lock *lock)
 
 static uint64_t belief_of_rest(const struct fsm *fsm, const struct lock_rest *rest)
 {
-    uint64_t longest_ms = time_until(fsm, rest->delay_until_ms);
-    const struct waiter *waiter = rest->queue;
-    for (uint32_t i = 0; i < rest->waiters_count; i++, waiter = waiter->next) {
+    uint64_t longest_ms = rest->closure == NULL ? 0 : time_until(fsm, fsm_closure_until_ms(rest->closure));
+    const struct place *place = rest->queue;
+    for (uint32_t i = 0; i < rest->waiters_count; i++, place = place->next) {
+        const struct waiter *waiter = place->waiter;
         longest_ms = greater(longest_ms, waiter->ttl_ms + waiter->session->lock_delay_ms);
+        longest_ms = greater(longest_ms, waiter->min_hold_ms);
     }
     return longest_ms;
 }

@@ -2,7 +2,7 @@
  *
  *   access    [version, applied version, file, observed version, file, [identity …]]
  *   identity  [row, applied, observed, password version, [password …]], in order of name
- *   row       [name, quota …], as in protocol/quotas.h
+ *   row       [name, quota …], as in protocol/quotas.h; bytes-max, of level 3, only if it is limited
  *   password  [id, until, digest] */
 #include <string.h>
 
@@ -14,18 +14,24 @@ _Static_assert(PROTO_RULES_REQUEST_BYTES_MAX + FSM_ACCESS_TABLE_BYTES_MAX < FSM_
 
 /* ---- rows ---- */
 
+static unsigned quotas_written(const struct proto_quotas *quotas)
+{
+    return quotas->max[PROTO_QUOTA_BYTES] == PROTO_UNLIMITED ? PROTO_QUOTA_BYTES : PROTO_QUOTAS_COUNT;
+}
+
 void fsm_access_table_add(struct proto_buffer *table, const char *name, const struct proto_quotas *quotas)
 {
-    pack_array(table, 1 + PROTO_QUOTAS_COUNT);
+    unsigned count = quotas_written(quotas);
+    pack_array(table, 1 + count);
     pack_text(table, proto_text(name));
-    for (unsigned i = 0; i < PROTO_QUOTAS_COUNT; i++) {
+    for (unsigned i = 0; i < count; i++) {
         pack_uint(table, quotas->max[i]);
     }
 }
 
 bool fsm_access_row_read(struct cursor *in, struct fsm_access_row *row)
 {
-    cursor_array_of(in, 1 + PROTO_QUOTAS_COUNT);
+    uint32_t elements = cursor_array(in);
     struct proto_bytes name = cursor_text(in);
     if (!proto_text_valid(name, 1, PROTO_IDENTITY_BYTES_MAX) ||
         fsm_compare_bytes(row->name.data, row->name.size, name.data, name.size) >= 0) {
@@ -33,24 +39,29 @@ bool fsm_access_row_read(struct cursor *in, struct fsm_access_row *row)
     }
     row->name = name;
     for (unsigned i = 0; i < PROTO_QUOTAS_COUNT; i++) {
-        row->quotas.max[i] = cursor_uint(in);
+        row->quotas.max[i] = 1 + i < elements ? cursor_uint(in) : PROTO_UNLIMITED;
         if (row->quotas.max[i] < proto_quota_row(i)->min) {
             cursor_fail(in, "a quota");
         }
     }
+    if (elements != 1 + quotas_written(&row->quotas)) {
+        cursor_fail(in, "another number of quotas");
+    }
     return in->expected == NULL;
 }
 
-bool fsm_access_table_valid(struct proto_bytes table)
+unsigned fsm_access_table_level(struct proto_bytes table)
 {
     struct cursor in = cursor_of(table);
     struct fsm_access_row row = {0};
+    unsigned level = 2;
     for (unsigned count = 0; !cursor_at_end(&in); count++) {
         if (count == PROTO_RULES_IDENTITIES_MAX || !fsm_access_row_read(&in, &row)) {
-            return false;
+            return 0;
         }
+        level = quotas_written(&row.quotas) > PROTO_QUOTA_BYTES ? 3 : level;
     }
-    return true;
+    return level;
 }
 
 /* ---- the globals ---- */

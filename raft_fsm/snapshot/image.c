@@ -1,6 +1,6 @@
 /* Owns the canonical image of an object: the bytes that are hashed for the digest and written to a snapshot. The same
  * state gives the same bytes on every replica; nothing here depends on addresses, on the order of arrival inside a
- * tree, or on what is only kept for speed. What only level 2 has stands at the end of a layout, and only if it is there:
+ * tree, or on what is only kept for speed. What only a later level has stands at the end of a layout, and only if it is there:
  * so a state of level 1 has the bytes that the first release wrote, and an upgrade changes the image of no object.
  *
  *   globals  [0, 1, time, epoch, counter, next session id, next work number]           level 1; the next token in two parts
@@ -17,14 +17,21 @@
  *              acquire, extend OK: token, fence, deadline, holds     renew OK: ttl, deadline
  *              release OK: holds                                     others OK: nothing
  *              HELD: session id, owner, token, fence, mode, permits, holds, remaining
+ *                and from level 3 on, unless both are 0: blocked by, key index
  *              other refusals: retry after
  *            A request that waits is not here: the lock's image has its waiter.
- *   lock     [2, key, mode, limit, fence, work number, delay, value, [grant …], [waiter …]]
+ *   lock     [2, key, mode, limit, fence, work number, delay, value, [grant …], [waiter …], more]
  *            delay: nil, or [until, session id, digest]     value: nil or bytes
- *            grant, in order of token: [token, session id, own deadline, holds, permits]
+ *            grant, in order of token: [token, session id, own deadline, holds, permits, time, note]
+ *              the time if it began at level 3; the note if it has one
  *            waiter, in order of the queue:
- *              [session id, request id, deadline, ttl, mode, permits, limit, value, request digest]
- *              value: nil or bytes; the digest from level 2 on
+ *              [session id, request id, deadline, ttl, mode, permits, limit, value, request digest,
+ *               time, note, min_hold, key index, number of keys]
+ *              value: nil or bytes; the digest from level 2 on; the rest if it began at level 3.
+ *              A request for several keys stands in the image of each.
+ *            more, from level 3 on if it says anything:
+ *              [identity of the value, min_hold until, token, session id, identity of the closure]
+ *              0 or empty for what is not there
  *
  * All numbers are unsigned, a deadline that does not exist is 2^64 - 1, texts and digests are bin. */
 #include <string.h>
@@ -81,6 +88,11 @@ void fsm_image_globals(const struct fsm *fsm, struct proto_buffer *out)
 
 /* ---- session ---- */
 
+static bool has_cause(const struct proto_holder *holder)
+{
+    return holder->blocked_by != PROTO_BLOCKED_BY_HOLDER || holder->key_index != 0;
+}
+
 static void pack_holder(struct proto_buffer *out, const struct proto_holder *holder)
 {
     pack_uint(out, holder->session_id);
@@ -91,6 +103,10 @@ static void pack_holder(struct proto_buffer *out, const struct proto_holder *hol
     pack_uint(out, holder->permits);
     pack_uint(out, holder->holds);
     pack_uint(out, holder->remaining_ms);
+    if (has_cause(holder)) {
+        pack_uint(out, holder->blocked_by);
+        pack_uint(out, holder->key_index);
+    }
 }
 
 static void pack_record_head(struct proto_buffer *out, const struct record *record, size_t more)
@@ -137,7 +153,7 @@ static void pack_record(struct proto_buffer *out, const struct record *record)
         pack_record_ok(out, record);
         break;
     case PROTO_STATUS_HELD:
-        pack_record_head(out, record, 8);
+        pack_record_head(out, record, has_cause(record->answer.holder) ? 10 : 8);
         pack_holder(out, record->answer.holder);
         break;
     default:
@@ -215,18 +231,25 @@ static void pack_grants(struct proto_buffer *out, const struct lock *lock)
     pack_array(out, lock->holders_count);
     const struct grant *grant = lock->grants;
     for (uint32_t i = 0; i < lock->holders_count; i++, grant = grant->lock_next) {
-        pack_array(out, 5);
+        pack_array(out, 5U + grant->timed + (grant->note_bytes > 0));
         pack_uint(out, grant->token);
         pack_uint(out, grant->session->id);
         pack_uint(out, grant->own_deadline_ms);
         pack_uint(out, grant->holds);
         pack_uint(out, grant->permits);
+        if (grant->timed) {
+            pack_uint(out, grant->granted_ms);
+        }
+        if (grant->note_bytes > 0) {
+            pack_bytes(out, grant->note, grant->note_bytes);
+        }
     }
 }
 
-static void pack_waiter(struct proto_buffer *out, const struct waiter *waiter)
+static void pack_waiter(struct proto_buffer *out, const struct place *place)
 {
-    pack_array(out, 8 + (waiter->request_digest != 0));
+    const struct waiter *waiter = place->waiter;
+    pack_array(out, waiter->timed ? 14U : 8U + (waiter->request_digest != 0));
     pack_uint(out, waiter->session->id);
     pack_uint(out, waiter->request_id);
     pack_uint(out, waiter->deadline_ms);
@@ -242,6 +265,13 @@ static void pack_waiter(struct proto_buffer *out, const struct waiter *waiter)
     if (waiter->request_digest != 0) {
         pack_uint(out, waiter->request_digest);
     }
+    if (waiter->timed) {
+        pack_uint(out, waiter->queued_ms);
+        pack_bytes(out, waiter->note, waiter->note_bytes);
+        pack_uint(out, waiter->min_hold_ms);
+        pack_uint(out, fsm_place_index(place));
+        pack_uint(out, waiter->places_count);
+    }
 }
 
 static void pack_waiters(struct proto_buffer *out, const struct lock_rest *rest)
@@ -250,13 +280,30 @@ static void pack_waiters(struct proto_buffer *out, const struct lock_rest *rest)
     pack_array(out, count);
     const struct place *place = count == 0 ? NULL : rest->queue;
     for (uint32_t i = 0; i < count; i++, place = place->next) {
-        pack_waiter(out, place->waiter);
+        pack_waiter(out, place);
     }
+}
+
+static bool has_more(const struct lock_rest *rest)
+{
+    return rest != NULL && (rest->value_identity != NULL || (rest->closure != NULL && rest->closure->token != 0));
+}
+
+static void pack_more(struct proto_buffer *out, const struct lock_rest *rest)
+{
+    static const struct closure none;
+    const struct closure *closure = rest->closure == NULL ? &none : rest->closure;
+    pack_array(out, 5);
+    pack_binary(out, fsm_identity_name(rest->value_identity));
+    pack_uint(out, closure->min_hold_until_ms);
+    pack_uint(out, closure->token);
+    pack_uint(out, closure->session_id);
+    pack_binary(out, fsm_identity_name(closure->identity));
 }
 
 static void image_lock(const struct lock *lock, struct proto_buffer *out)
 {
-    pack_array(out, 10);
+    pack_array(out, 10U + has_more(lock->rest));
     pack_uint(out, FSM_OBJECT_LOCK);
     pack_bytes(out, lock->key, lock->key_bytes);
     pack_uint(out, lock->mode);
@@ -271,6 +318,9 @@ static void image_lock(const struct lock *lock, struct proto_buffer *out)
     }
     pack_grants(out, lock);
     pack_waiters(out, lock->rest);
+    if (has_more(lock->rest)) {
+        pack_more(out, lock->rest);
+    }
 }
 
 void fsm_image_object(const struct object *object, struct proto_buffer *out)

@@ -1,4 +1,4 @@
-/* Owns the building of objects from their images (image.c has the layouts). Checks each field against its bounds, and
+/* Owns the building of the globals and of sessions from their images (image.c has the layouts). Checks each field against its bounds, and
  * whatever the structures themselves rely on; the rules between objects are left to invariants.c, which runs when all is
  * built. A grant or a waiter may come before its session: they are linked at the end, by id (restore_link.c). */
 #include <string.h>
@@ -98,7 +98,7 @@ const char *fsm_restore_globals(struct fsm *fsm, const void *image, size_t size)
 
 static void read_holder(struct cursor *in, struct proto_holder *ret)
 {
-    ret->session_id = cursor_uint(in);
+    *ret = (struct proto_holder){.session_id = cursor_uint(in)};
     ret->owner = cursor_binary_max(in, PROTO_OWNER_BYTES_MAX);
     ret->token = cursor_uint(in);
     ret->fence = cursor_uint(in);
@@ -158,7 +158,7 @@ static bool status_known(uint64_t status)
 }
 
 /* 0 is written as none. */
-static uint32_t read_request_digest(struct cursor *in)
+uint32_t fsm_restore_request_digest(struct cursor *in)
 {
     uint32_t digest = (uint32_t)cursor_uint_max(in, UINT32_MAX);
     if (digest == 0) {
@@ -184,7 +184,12 @@ static bool read_record(struct fsm *fsm, struct session *session, struct cursor 
     answer.status = (uint8_t)status;
     answer.detail = (uint8_t)detail;
     uint32_t more = read_answer(in, &answer, &holder);
-    uint32_t request_digest = elements == 6 + more ? read_request_digest(in) : 0;
+    if (status == PROTO_STATUS_HELD && elements == 8 + more) {
+        holder.blocked_by = (uint32_t)cursor_uint_max(in, PROTO_BLOCKED_BY_QUEUE);
+        holder.key_index = (uint32_t)cursor_uint_max(in, PROTO_KEYS_MAX - 1);
+        more += 2;
+    }
+    uint32_t request_digest = elements == 6 + more ? fsm_restore_request_digest(in) : 0;
     if (kind == PROTO_SESSION_RENEW && status == PROTO_STATUS_OK) {
         answer.session.session_id = session->id;
     }
@@ -279,125 +284,4 @@ const char *fsm_restore_session(struct fsm *fsm, struct restore_links *links, co
     }
     struct session *session = fsm_session_create(fsm, id);
     return read_session(fsm, links, session, &in, elements) ? NULL : "snapshot: a session cannot be read";
-}
-
-/* ---- lock ---- */
-
-static void read_delay(struct fsm *fsm, struct lock *lock, struct cursor *in)
-{
-    if (cursor_nil(in)) {
-        return;
-    }
-    cursor_array_of(in, 3);
-    uint64_t until_ms = cursor_uint_max(in, FSM_TIME_MS_MAX + FSM_QUIET_MS_MAX);
-    uint64_t session_id = cursor_uint(in);
-    struct proto_bytes digest = cursor_binary_max(in, PROTO_DIGEST_BYTES);
-    if (until_ms == 0 || digest.size != PROTO_DIGEST_BYTES) {
-        cursor_fail(in, "a delay's end and digest");
-        return;
-    }
-    struct closure *closure = fsm_closure_get(fsm, lock);
-    closure->delay_until_ms = until_ms;
-    closure->session_id = session_id;
-    memcpy(closure->delay_digest, digest.data, PROTO_DIGEST_BYTES);
-    fsm_timer_set(fsm, &closure->delay_timer, FSM_TIMER_DELAY);
-}
-
-static bool read_grant(struct fsm *fsm, struct restore_links *links, struct lock *lock, struct cursor *in)
-{
-    cursor_array_of(in, 5);
-    uint64_t token = cursor_uint(in);
-    uint64_t session_id = cursor_uint(in);
-    uint64_t own_deadline_ms = cursor_uint(in);
-    uint32_t holds = (uint32_t)cursor_uint_max(in, FSM_HOLDS_MAX);
-    uint32_t permits = (uint32_t)cursor_uint_max(in, PROTO_PERMITS_MAX);
-    if (in->expected != NULL || lock->holders_count >= fsm->limits->holders_per_lock ||
-        lock->permits_used + permits > PROTO_PERMITS_MAX) {
-        return false;
-    }
-    struct grant *grant = fsm_pool_take(&fsm->grants_pool);
-    grant->token = token;
-    grant->own_deadline_ms = own_deadline_ms;
-    grant->holds = holds;
-    grant->permits = (uint16_t)permits;
-    fsm_grant_link(fsm, lock, grant);
-    fsm_timer_set(fsm, &grant->timer, FSM_TIMER_GRANT);
-    fsm_restore_links_add(&links->grants, token, grant, session_id);
-    return true;
-}
-
-static bool read_waiter(struct fsm *fsm, struct restore_links *links, struct lock *lock, struct cursor *in)
-{
-    struct waiter waiter = {0};
-    uint32_t elements = cursor_array(in);
-    uint64_t session_id = cursor_uint(in);
-    waiter.request_id = cursor_uint(in);
-    waiter.deadline_ms = cursor_uint(in);
-    waiter.ttl_ms = cursor_uint_max(in, PROTO_TTL_MS_MAX);
-    waiter.mode = (uint8_t)cursor_uint_max(in, PROTO_MODE_PERMITS);
-    waiter.permits = (uint16_t)cursor_uint_max(in, PROTO_PERMITS_MAX);
-    waiter.limit = (uint16_t)cursor_uint_max(in, PROTO_PERMITS_MAX);
-    waiter.has_value = !cursor_nil(in);
-    struct proto_bytes value = {0};
-    if (waiter.has_value) {
-        value = cursor_binary_max(in, PROTO_VALUE_BYTES_MAX);
-    }
-    waiter.request_digest = elements == 9 ? read_request_digest(in) : 0;
-    const struct lock_rest *rest = lock->rest;
-    if (in->expected != NULL || elements != 8 + (waiter.request_digest != 0) ||
-        (rest != NULL && (rest->waiters_count >= fsm->limits->waiters_per_lock ||
-                                        rest->waiting_bytes + value.size > fsm->limits->waiting_bytes_per_lock))) {
-        return false;
-    }
-    struct waiter *kept = fsm_pool_take(&fsm->waiters_pool);
-    *kept = waiter;
-    kept->value = fsm_copy(fsm, value.data, value.size);
-    kept->value_bytes = value.size;
-    fsm_place_link(fsm, lock, kept, &kept->places[0]);
-    fsm_waiter_link(fsm, kept);
-    fsm_restore_links_add(&links->waiters, 0, kept, session_id);
-    return true;
-}
-
-static bool read_lock(struct fsm *fsm, struct restore_links *links, struct lock *lock, struct cursor *in)
-{
-    lock->mode = (uint8_t)cursor_uint_max(in, PROTO_MODE_PERMITS);
-    lock->limit = (uint16_t)cursor_uint_max(in, PROTO_PERMITS_MAX);
-    lock->fence = cursor_uint(in);
-    uint64_t pending_number = cursor_uint(in);
-    if (pending_number != 0) {
-        fsm_lock_rest(fsm, lock)->pending_number = pending_number;
-        fsm_restore_links_add(&links->pending, pending_number, lock, 0);
-    }
-    read_delay(fsm, lock, in);
-    if (!cursor_nil(in)) {
-        struct proto_bytes value = cursor_binary_max(in, PROTO_VALUE_BYTES_MAX);
-        fsm_lock_put_value(fsm, lock, value.data, value.size);
-    }
-    uint32_t grants = cursor_array(in);
-    for (uint32_t i = 0; i < grants; i++) {
-        if (!read_grant(fsm, links, lock, in)) {
-            return false;
-        }
-    }
-    uint32_t waiters = cursor_array(in);
-    for (uint32_t i = 0; i < waiters; i++) {
-        if (!read_waiter(fsm, links, lock, in)) {
-            return false;
-        }
-    }
-    return cursor_at_end(in);
-}
-
-const char *fsm_restore_lock(struct fsm *fsm, struct restore_links *links, const void *image, size_t size)
-{
-    struct cursor in = cursor_of((struct proto_bytes){image, (uint32_t)size});
-    cursor_array_of(&in, 10);
-    (void)cursor_uint(&in); /* the kind, known already */
-    struct proto_bytes key = cursor_binary_max(&in, PROTO_KEY_BYTES_MAX);
-    if (in.expected != NULL || !proto_key_valid(key) || fsm_lock_find(fsm, key) != NULL) {
-        return "snapshot: a lock's key is not possible, or there twice";
-    }
-    struct lock *lock = fsm_lock_create(fsm, key);
-    return read_lock(fsm, links, lock, &in) ? NULL : "snapshot: a lock cannot be read";
 }

@@ -24,12 +24,12 @@
  * those already written takes time too, and so are some bytes of an image. Some 0.2 ms. */
 enum { WORK_PER_SLICE = 512, WORK_BYTES = 256 };
 
-/* The most that image.c makes of a grant and of a waiter without its value: a number of 64 bits takes 9 bytes, of 32 bits 5, of
+/* The most that image.c makes of a grant and of a waiter without value and note: a number of 64 bits takes 9 bytes, of 32 bits 5, of
  * 16 bits 3. A record that were larger than it may be would end every node, at the same snapshot (record_end()). */
 enum {
-    GRANT_BYTES_MAX = 1 + 3 * 9 + 5 + 3,
-    WAITER_BYTES_MAX = 1 + 3 * 9 + 5 + 1 + 2 * 3 + 3,
-    LOCK_BYTES_MAX = PROTO_KEY_BYTES_MAX + PROTO_VALUE_BYTES_MAX + 128,
+    GRANT_BYTES_MAX = 1 + 4 * 9 + 5 + 3 + 3,
+    WAITER_BYTES_MAX = 1 + 4 * 9 + 3 * 5 + 3 + 4 * 3,
+    LOCK_BYTES_MAX = PROTO_KEY_BYTES_MAX + PROTO_VALUE_BYTES_MAX + 2 * PROTO_IDENTITY_BYTES_MAX + 192,
     REPLY_BYTES_MAX = PROTO_OWNER_BYTES_MAX + 128,
 };
 _Static_assert(LOCK_BYTES_MAX + FSM_WAITING_BYTES_PER_LOCK_MAX + FSM_HOLDERS_PER_LOCK_MAX * GRANT_BYTES_MAX +

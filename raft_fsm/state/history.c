@@ -8,7 +8,8 @@
  *   W3  A request waits exactly if its record has status QUEUED; the record and the waiter point at each other (by
  *       `answer.waiter`, and by session and request id).
  *   W4  At most `window_replies` records (levels.h).
- *   W5  A remembered HELD owns its holder, with a copy of the owner's name behind it.
+ *   W5  A remembered HELD owns its holder, with a copy of the owner's name behind it. It has no age, identity or
+ *       note: a repeated answer lacks these, so that a window stays small.
  *   W6  The ranges are in ascending order. Below each there is an id that is not acknowledged, so neither two ranges nor
  *       the floor and the first one touch. There are at most `ack_ranges` (levels.h), and none after the session's end.
  *       A range that finds no room is not acknowledged: its answers stay.
@@ -87,12 +88,17 @@ static size_t holder_bytes(const struct proto_holder *holder)
 /* W5 */
 static void own_answer(struct fsm *fsm, struct answer *answer)
 {
+    if (answer->detail == FSM_DETAIL_QUOTA) {
+        answer->detail = FSM_DETAIL_TTL_MAX; /* the only quota whose rejection is final */
+    }
     if (answer->status != PROTO_STATUS_HELD) {
         return;
     }
     const struct proto_holder *holder = answer->holder;
     struct proto_holder *copy = fsm_allocate(fsm, holder_bytes(holder));
     *copy = *holder;
+    copy->held = (struct proto_age){0};
+    copy->identity = copy->note = (struct proto_bytes){0};
     copy->owner.data = (const uint8_t *)(copy + 1);
     if (holder->owner.size > 0) {
         memcpy(copy + 1, holder->owner.data, holder->owner.size);
@@ -108,11 +114,12 @@ static void disown_answer(struct fsm *fsm, struct answer *answer)
     }
 }
 
-static void count_waits(struct session *session, int change)
+/* @param change  1 or -1 */
+static void count_wait(struct session *session, const struct answer *answer, int change)
 {
-    session->waits_count += (uint32_t)change;
-    if (session->identity != NULL) {
-        session->identity->waits_count += (uint64_t)change;
+    if (answer->status == PROTO_STATUS_QUEUED) {
+        session->waits_count += (uint32_t)change;
+        fsm_identity_count_wait(session, answer->waiter, (uint64_t)change);
     }
 }
 
@@ -128,7 +135,7 @@ void fsm_history_remember(struct fsm *fsm, struct session *session, const struct
     window->list[at] = *record;
     own_answer(fsm, &window->list[at].answer);
     window->count++;
-    count_waits(session, record->answer.status == PROTO_STATUS_QUEUED ? 1 : 0);
+    count_wait(session, &record->answer, 1);
 }
 
 /* Forget the finished records with these ids. */
@@ -260,7 +267,7 @@ void fsm_history_forget(struct fsm *fsm, struct session *session, uint64_t reque
 {
     struct record *record = fsm_history_find(session, request_id);
     LOCKSTEP_ASSERT(record != NULL);
-    count_waits(session, record->answer.status == PROTO_STATUS_QUEUED ? -1 : 0);
+    count_wait(session, &record->answer, -1);
     disown_answer(fsm, &record->answer);
     struct window *window = &session->window;
     uint32_t at = (uint32_t)(record - window->list);
@@ -279,7 +286,7 @@ void fsm_history_finish(struct fsm *fsm, struct session *session, uint64_t reque
         fsm_history_forget(fsm, session, request_id);
         return;
     }
-    count_waits(session, -1);
+    count_wait(session, &record->answer, -1);
     record->answer = *answer;
     record->time_ms = fsm->time_ms;
     own_answer(fsm, &record->answer);

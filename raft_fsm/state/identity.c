@@ -1,9 +1,10 @@
 /* Owns the identities and what they use.
  *
  *   I1  A session belongs to the identity that opened it, for its whole life. An identity counts the
- *       sessions, grants and waits of those that are not freed yet.
+ *       sessions, grants and waits of those that are not freed yet, and what it has left behind
+ *       (quota Q4, Q5).
  *   I2  An identity is stored in the image if rules list it or it has a password. Any other exists
- *       only while it has sessions, and a restore finds it in their images. */
+ *       only while it counts something, and a restore finds it in the images of those objects. */
 #include <string.h>
 
 #include "raft_fsm/state/state.h"
@@ -73,6 +74,11 @@ struct fsm_identity *fsm_identity_get(struct fsm *fsm, struct proto_bytes name)
     return identity;
 }
 
+struct proto_bytes fsm_identity_name(const struct fsm_identity *identity)
+{
+    return proto_text(identity == NULL ? "" : identity->name);
+}
+
 static bool is_to_be_stored(const struct fsm_identity *identity)
 {
     return identity->listed[FSM_RULES_APPLIED] || identity->listed[FSM_RULES_OBSERVED] ||
@@ -95,7 +101,7 @@ void fsm_identity_settle(struct fsm *fsm, struct fsm_identity *identity)
         identity->password_version = 0; /* as after a restore */
     }
     identity->stored = stored;
-    if (!stored && identity->sessions_count == 0) {
+    if (!stored && identity->sessions_count == 0 && identity->closed_count == 0 && identity->bytes_count == 0) {
         fsm_tree_remove(&fsm->access.identities, &identity->node);
         identity_free(fsm, identity);
     }
@@ -128,18 +134,56 @@ void fsm_identity_leave(struct fsm *fsm, struct session *session)
     }
 }
 
-/* Add each session's use to its identity, `times` times, modulo 2^64. */
-static void count_sessions(struct fsm *fsm, uint64_t times)
+void fsm_identity_count_wait(struct session *session, const struct waiter *waiter, uint64_t times)
+{
+    struct fsm_identity *identity = session->identity;
+    if (identity != NULL) {
+        uint64_t value = fsm_value_cost(waiter->places[0].lock->key_bytes, waiter->value_bytes);
+        identity->waits_count += times * waiter->places_count;
+        identity->bytes_count += times * (value + waiter->note_bytes);
+    }
+}
+
+static void count_session(struct session *session, uint64_t times)
+{
+    session->identity->sessions_count += times;
+    session->identity->grants_count += times * session->grants_count;
+    for (const struct grant *grant = session->grants_first; grant != NULL; grant = grant->session_next) {
+        session->identity->bytes_count += times * grant->note_bytes;
+    }
+    for (uint32_t i = 0; i < session->window.count; i++) {
+        const struct answer *answer = &session->window.list[i].answer;
+        if (answer->status == PROTO_STATUS_QUEUED) {
+            fsm_identity_count_wait(session, answer->waiter, times);
+        }
+    }
+}
+
+static void count_lock(const struct lock *lock, uint64_t times)
+{
+    const struct lock_rest *rest = lock->rest;
+    if (rest != NULL && rest->value_identity != NULL) {
+        rest->value_identity->bytes_count += times * fsm_value_cost(lock->key_bytes, rest->value_bytes);
+    }
+    if (rest != NULL && rest->closure != NULL && rest->closure->identity != NULL) {
+        rest->closure->identity->closed_count += times;
+    }
+}
+
+/* Add what each object uses to its identity, `times` times, modulo 2^64. */
+static void count_objects(struct fsm *fsm, uint64_t times)
 {
     struct tree_walk walk;
     fsm_tree_walk(&walk, &fsm->sessions, NULL, true);
     for (struct tree_node *node; (node = fsm_tree_next(&walk)) != NULL;) {
-        const struct session *session = fsm_session_of_id_node(node);
+        struct session *session = fsm_session_of_id_node(node);
         if (session->identity != NULL) {
-            session->identity->sessions_count += times;
-            session->identity->grants_count += times * session->grants_count;
-            session->identity->waits_count += times * session->waits_count;
+            count_session(session, times);
         }
+    }
+    fsm_tree_walk(&walk, &fsm->locks, NULL, true);
+    for (struct tree_node *node; (node = fsm_tree_next(&walk)) != NULL;) {
+        count_lock(fsm_lock_of_node(node), times);
     }
 }
 
@@ -150,17 +194,18 @@ const char *fsm_identities_broken(struct fsm *fsm)
     }
     const char *broken = NULL;
     struct tree_walk walk;
-    count_sessions(fsm, UINT64_MAX); /* subtracts: nothing may be left */
+    count_objects(fsm, UINT64_MAX); /* subtracts: nothing may be left */
     fsm_tree_walk(&walk, &fsm->access.identities, NULL, true);
     for (const struct fsm_identity *at; (at = of_node(fsm_tree_next(&walk))) != NULL;) {
-        if (at->sessions_count != 0 || at->grants_count != 0 || at->waits_count != 0) {
-            broken = "I1: an identity does not count what its sessions have";
+        if (at->sessions_count != 0 || at->grants_count != 0 || at->waits_count != 0 ||
+            at->closed_count != 0 || at->bytes_count != 0) {
+            broken = "I1: an identity does not count what it uses";
         }
         if (at->stored != is_to_be_stored(at)) {
             broken = "I2: the image has the wrong identities";
         }
     }
-    count_sessions(fsm, 1);
+    count_objects(fsm, 1);
     return broken;
 }
 
@@ -186,6 +231,8 @@ static struct proto_identity_row row_of(const struct fsm_identity *identity, uin
                                        .sessions_count = identity->sessions_count,
                                        .grants_count = identity->grants_count,
                                        .waits_count = identity->waits_count,
+                                       .closed_count = identity->closed_count,
+                                       .bytes_count = identity->bytes_count,
                                        .password_id = has_password ? passwords[0].id : 0,
                                        .old_remaining_ms = has_old ? passwords[1].until_ms - time_ms : 0};
 }

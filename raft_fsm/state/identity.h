@@ -8,6 +8,7 @@
 struct answer;
 struct call;
 struct session;
+struct waiter;
 
 struct fsm_access {
     uint64_t version;
@@ -23,6 +24,8 @@ void fsm_access_init(struct fsm *fsm);
 void fsm_access_done(struct fsm *fsm);
 /* Find or create it. The caller gives it a session, or calls fsm_identity_settle(). */
 struct fsm_identity *fsm_identity_get(struct fsm *fsm, struct proto_bytes name);
+/* Empty for NULL. */
+struct proto_bytes fsm_identity_name(const struct fsm_identity *identity);
 /* After a change of it. May free it. */
 void fsm_identity_settle(struct fsm *fsm, struct fsm_identity *identity);
 /* The next stored identity, the first after NULL; NULL at the end. */
@@ -30,6 +33,8 @@ struct fsm_identity *fsm_identity_next_stored(const struct fsm *fsm, const struc
 /* For a session without grants and waits. An empty name is none. */
 void fsm_identity_join(struct fsm *fsm, struct session *session, struct proto_bytes name);
 void fsm_identity_leave(struct fsm *fsm, struct session *session);
+/* Count the waiter for its session and identity, `times` times, modulo 2^64. */
+void fsm_identity_count_wait(struct session *session, const struct waiter *waiter, uint64_t times);
 /* @return NULL, or the rule that is broken. */
 const char *fsm_identities_broken(struct fsm *fsm);
 uint64_t fsm_query_identities(const struct fsm *fsm, const struct proto_identity_list *body,
@@ -50,17 +55,20 @@ struct fsm_access_row {
 };
 /* Replace `row` by the next one, whose name must be greater. @return false on an error. */
 bool fsm_access_row_read(struct cursor *in, struct fsm_access_row *row);
-bool fsm_access_table_valid(struct proto_bytes table);
 void fsm_access_image(const struct fsm *fsm, struct proto_buffer *out);
 void fsm_access_restore(struct fsm *fsm, struct cursor *in);
 /* Copy rules, quotas and passwords into a state without sessions. */
 void fsm_access_inherit(struct fsm *next, const struct fsm *fsm);
 
-/* ---- quota.c: the first two return false after they have filled `ret` ---- */
+/* ---- quota.c: the first three return false after they have filled `ret` ---- */
 
 bool fsm_quota_admits_open(struct fsm *fsm, const struct call *call, struct answer *ret);
 bool fsm_quota_admits_acquire(struct fsm *fsm, const struct call *call, struct answer *ret);
-/* The TTL that a renewal gets. */
+bool fsm_quota_admits_value(struct fsm *fsm, const struct call *call, struct answer *ret);
+/* The TTL that a renewal gets, and the lock-delay that a resumed session gets. */
 uint64_t fsm_quota_ttl(const struct session *session, uint64_t ttl_ms);
+uint64_t fsm_quota_lock_delay(const struct fsm *fsm, const struct session *session, uint64_t lock_delay_ms);
+/* What a value counts for bytes-max. */
+uint64_t fsm_value_cost(uint32_t key_bytes, uint32_t value_bytes);
 
 #endif

@@ -203,6 +203,26 @@ static const char *check_mode(const struct fsm *fsm, const struct lock *lock)
     return permits && lock->permits_used > lock->limit ? "L1: more permits are held than there are" : NULL;
 }
 
+/* What only level 3 has. */
+static const char *check_places(const struct place *place)
+{
+    const struct waiter *waiter = place->waiter;
+    const struct waiter *before = place->previous->waiter;
+    if (!fsm_place_is_first(place) && before->timed && (!waiter->timed || waiter->queued_ms < before->queued_ms)) {
+        return "O2: a queue is not in order of arrival";
+    }
+    for (uint32_t i = 0; i < fsm_place_index(place); i++) {
+        if (waiter->places[i].lock == place->lock) {
+            return "K1: a request stands twice in one queue";
+        }
+    }
+    if (waiter->mode != PROTO_MODE_EXCLUSIVE && (waiter->places_count > 1 || waiter->min_hold_ms != 0)) {
+        return "K1, M1: several keys or a min_hold are not asked for exclusively";
+    }
+    bool carries = waiter->has_value || waiter->note_bytes > 0;
+    return carries && waiter->places_count > 1 ? "K1: a request for several keys has a value or a note" : NULL;
+}
+
 static const char *check_waiter(const struct fsm *fsm, const struct lock *lock, const struct place *place)
 {
     const struct waiter *waiter = place->waiter;
@@ -222,7 +242,7 @@ static const char *check_waiter(const struct fsm *fsm, const struct lock *lock, 
         return "X1: a wait's deadline lies too far ahead";
     }
     return timer_sound(&waiter->timer, waiter->deadline_ms != FSM_NEVER)
-               ? NULL
+               ? check_places(place)
                : "H3: a waiter's timer does not run as it should";
 }
 
@@ -231,7 +251,11 @@ static const char *check_queue(const struct fsm *fsm, const struct lock *lock, s
     const struct lock_rest *rest = lock->rest;
     const struct place *place = rest->queue;
     uint32_t permit_waiters = 0;
-    uint64_t waiting_bytes = 0;
+    uint64_t carried_bytes = 0;
+    const struct grant *grant = lock->grants;
+    for (uint32_t i = 0; i < lock->holders_count; i++, grant = grant->lock_next) {
+        carried_bytes += grant->note_bytes;
+    }
     for (uint32_t i = 0; i < rest->waiters_count; i++, place = place->next) {
         const struct waiter *waiter = place->waiter;
         const char *broken = check_waiter(fsm, lock, place);
@@ -239,45 +263,76 @@ static const char *check_queue(const struct fsm *fsm, const struct lock *lock, s
             return broken;
         }
         permit_waiters += waiter->mode == PROTO_MODE_PERMITS;
-        waiting_bytes += waiter->value_bytes;
-        census->timers += waiter->deadline_ms != FSM_NEVER;
+        carried_bytes += (uint32_t)waiter->value_bytes + waiter->note_bytes;
+        if (fsm_place_index(place) == 0) {
+            census->timers += waiter->deadline_ms != FSM_NEVER;
+            census->waiters++;
+        }
     }
-    census->waiters += rest->waiters_count;
     if (place != rest->queue || permit_waiters != rest->permit_waiters ||
-        rest->waiters_count > fsm->limits->waiters_per_lock || waiting_bytes != rest->waiting_bytes ||
-        waiting_bytes > fsm->limits->waiting_bytes_per_lock) {
+        rest->waiters_count > fsm->limits->waiters_per_lock || carried_bytes != rest->carried_bytes ||
+        carried_bytes > fsm->limits->waiting_bytes_per_lock) {
         return "O2: a lock's waiters are not what is counted";
     }
     return NULL;
 }
 
-static const char *check_rest(const struct fsm *fsm, const struct lock *lock, struct census *census)
+static const char *check_closure(const struct fsm *fsm, const struct lock *lock, struct census *census)
 {
-    const struct lock_rest *rest = lock->rest;
-    bool delayed = rest->closure != NULL;
-    if ((rest->queue == NULL) != (rest->waiters_count == 0)) {
-        return "O2: a lock's queue is not there, or empty";
-    }
-    if (rest->waiters_count == 0 && !delayed && rest->value == NULL && rest->pending_number == 0) {
-        return "O3: a lock keeps memory that nothing uses";
+    const struct closure *closure = lock->rest->closure;
+    bool delayed = closure->delay_until_ms != 0;
+    bool has_min_hold = closure->min_hold_until_ms != 0;
+    if (closure->lock != lock || (!delayed && !has_min_hold)) {
+        return "C1: a lock is closed for nothing";
     }
     if (delayed && lock->grants != NULL) {
         return "G5: a lock is held while its delay runs";
     }
-    if (delayed && !timer_sound(&rest->closure->delay_timer, true)) {
-        return "H3: a delay's timer does not run as it should";
+    if (has_min_hold && (closure->token == 0 || closure->token >= fsm->next_token || closure->session_id == 0)) {
+        return "M1: a min_hold belongs to no grant";
+    }
+    if (lock->grants != NULL && (lock->mode != PROTO_MODE_EXCLUSIVE || lock->grants->token != closure->token)) {
+        return "M1: a lock was granted again during a min_hold";
+    }
+    if (closure->identity != NULL && (lock->grants != NULL || closure->token == 0)) {
+        return "C2: a key counts as closed although it is held, or was closed before level 3";
+    }
+    census->timers += (uint64_t)delayed + has_min_hold;
+    return timer_sound(&closure->delay_timer, delayed) && timer_sound(&closure->min_hold_timer, has_min_hold)
+               ? NULL
+               : "H3: a delay's timer does not run as it should";
+}
+
+static bool has_pending_lock(const struct waiter *waiter)
+{
+    for (uint32_t i = 0; i < waiter->places_count; i++) {
+        if (waiter->places[i].lock->rest->pending_number != 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static const char *check_rest(const struct fsm *fsm, const struct lock *lock, struct census *census)
+{
+    const struct lock_rest *rest = lock->rest;
+    if ((rest->queue == NULL) != (rest->waiters_count == 0)) {
+        return "O2: a lock's queue is not there, or empty";
+    }
+    if (rest->waiters_count == 0 && rest->closure == NULL && rest->value == NULL && rest->carried_bytes == 0 &&
+        rest->pending_number == 0) {
+        return "O3: a lock keeps memory that nothing uses";
     }
     if (rest->pending_number >= fsm->next_work_number || (rest->pending_number != 0 && rest->queue == NULL)) {
         return "G4: a lock is pending for nothing";
     }
-    census->timers += delayed;
     census->pending += rest->pending_number != 0;
-    const char *broken = check_queue(fsm, lock, census);
-    if (broken != NULL || rest->queue == NULL || rest->pending_number != 0) {
+    const char *broken = rest->closure == NULL ? NULL : check_closure(fsm, lock, census);
+    broken = broken != NULL ? broken : check_queue(fsm, lock, census);
+    if (broken != NULL || rest->queue == NULL || has_pending_lock(rest->queue->waiter)) {
         return broken;
     }
-    struct grant_wish wish = fsm_waiter_wish(rest->queue->waiter);
-    return fsm_lock_admits(fsm, lock, &wish) ? "G6: the first in the queue could have been granted" : NULL;
+    return fsm_waiter_can_be_granted(fsm, rest->queue->waiter) ? "G6: the first in the queue could have been granted" : NULL;
 }
 
 static const char *check_lock(const struct fsm *fsm, const struct lock *lock, struct census *census)

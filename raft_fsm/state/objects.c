@@ -1,4 +1,4 @@
-/* Owns how sessions, locks, grants and waiters are found, made, linked and freed. Decides nothing: the rules are in
+/* Owns how sessions, locks and grants are found, made, linked and freed. Decides nothing: the rules are in
  * the files of the commands.
  *
  *   O1  A lock's ring of grants and a session's list of grants are in order of token, because a grant is appended when
@@ -194,7 +194,7 @@ struct lock_rest *fsm_lock_rest(struct fsm *fsm, struct lock *lock)
 static bool rest_unused(const struct lock_rest *rest)
 {
     return rest->waiters_count == 0 && rest->closure == NULL && rest->value == NULL &&
-           rest->pending_number == 0;
+           rest->carried_bytes == 0 && rest->pending_number == 0;
 }
 
 void fsm_lock_trim(struct fsm *fsm, struct lock *lock)
@@ -205,16 +205,26 @@ void fsm_lock_trim(struct fsm *fsm, struct lock *lock)
     }
 }
 
-void fsm_lock_put_value(struct fsm *fsm, struct lock *lock, const void *value, uint32_t size)
+void fsm_lock_put_value(struct fsm *fsm, struct lock *lock, struct proto_bytes value,
+                        struct fsm_identity *identity)
 {
-    if (size == 0 && lock->rest == NULL) {
+    if (value.size == 0 && lock->rest == NULL) {
         return;
     }
     struct lock_rest *rest = fsm_lock_rest(fsm, lock);
-    uint8_t *copy = fsm_copy(fsm, value, size);
+    struct fsm_identity *before = rest->value_identity;
+    rest->value_identity = fsm->level >= 3 && value.size > 0 ? identity : NULL;
+    if (rest->value_identity != NULL) {
+        identity->bytes_count += fsm_value_cost(lock->key_bytes, value.size);
+    }
+    if (before != NULL) {
+        before->bytes_count -= fsm_value_cost(lock->key_bytes, rest->value_bytes);
+        fsm_identity_settle(fsm, before);
+    }
+    uint8_t *copy = fsm_copy(fsm, value.data, value.size);
     fsm_release(fsm, rest->value, rest->value_bytes);
     rest->value = copy;
-    rest->value_bytes = size;
+    rest->value_bytes = value.size;
     fsm_lock_trim(fsm, lock);
 }
 
@@ -270,6 +280,26 @@ void fsm_pending_remove(struct fsm *fsm, struct lock *lock)
 
 /* ---- grants ---- */
 
+struct grant *fsm_grant_allocate(struct fsm *fsm, struct proto_bytes note)
+{
+    if (note.size == 0) {
+        return fsm_pool_take(&fsm->grants_pool);
+    }
+    struct grant *grant = memset(fsm_allocate(fsm, sizeof *grant + note.size), 0, sizeof *grant);
+    grant->note_bytes = (uint16_t)note.size;
+    memcpy(grant->note, note.data, note.size);
+    return grant;
+}
+
+void fsm_grant_discard(struct fsm *fsm, struct grant *grant)
+{
+    if (grant->note_bytes == 0) {
+        fsm_pool_give(&fsm->grants_pool, grant);
+    } else {
+        fsm_release(fsm, grant, sizeof *grant + grant->note_bytes);
+    }
+}
+
 void fsm_grant_link(struct fsm *fsm, struct lock *lock, struct grant *grant)
 {
     fsm_observe_grant(fsm, lock, grant);
@@ -286,6 +316,9 @@ void fsm_grant_link(struct fsm *fsm, struct lock *lock, struct grant *grant)
     }
     lock->holders_count++;
     lock->permits_used = (uint16_t)(lock->permits_used + grant->permits);
+    if (grant->note_bytes > 0) {
+        fsm_lock_rest(fsm, lock)->carried_bytes += grant->note_bytes;
+    }
     fsm->grants_count++;
 }
 
@@ -303,6 +336,7 @@ void fsm_grant_link_session(struct fsm *fsm, struct grant *grant, struct session
     session->grants_count++;
     if (session->identity != NULL) {
         session->identity->grants_count++;
+        session->identity->bytes_count += grant->note_bytes;
     }
     fsm_crowd_join(fsm, grant);
 }
@@ -323,6 +357,7 @@ static void grant_unlink_session(struct grant *grant)
     session->grants_count--;
     if (session->identity != NULL) {
         session->identity->grants_count--;
+        session->identity->bytes_count -= grant->note_bytes;
     }
 }
 
@@ -343,59 +378,10 @@ void fsm_grant_free(struct fsm *fsm, struct grant *grant)
         grant_unlink_session(grant);
     }
     fsm_timer_stop(fsm, &grant->timer);
+    if (grant->note_bytes > 0) {
+        lock->rest->carried_bytes -= grant->note_bytes;
+        fsm_lock_trim(fsm, lock);
+    }
     fsm->grants_count--;
-    fsm_pool_give(&fsm->grants_pool, grant);
-}
-
-/* ---- waiters ---- */
-
-void fsm_place_link(struct fsm *fsm, struct lock *lock, struct waiter *waiter, struct place *place)
-{
-    struct lock_rest *rest = fsm_lock_rest(fsm, lock);
-    place->lock = lock;
-    place->waiter = waiter;
-    if (rest->queue == NULL) {
-        place->next = place;
-        place->previous = place;
-        rest->queue = place;
-    } else {
-        place->next = rest->queue;
-        place->previous = rest->queue->previous;
-        place->previous->next = place;
-        rest->queue->previous = place;
-    }
-    rest->waiters_count++;
-    rest->permit_waiters += waiter->mode == PROTO_MODE_PERMITS;
-    rest->waiting_bytes += waiter->value_bytes;
-}
-
-static void place_unlink(struct place *place)
-{
-    struct lock_rest *rest = place->lock->rest;
-    rest->waiters_count--;
-    rest->permit_waiters -= place->waiter->mode == PROTO_MODE_PERMITS;
-    rest->waiting_bytes -= place->waiter->value_bytes;
-    if (rest->waiters_count == 0) {
-        rest->queue = NULL;
-    } else {
-        place->previous->next = place->next;
-        place->next->previous = place->previous;
-        rest->queue = rest->queue == place ? place->next : rest->queue;
-    }
-}
-
-void fsm_waiter_link(struct fsm *fsm, struct waiter *waiter)
-{
-    fsm_observe_wait(fsm, waiter);
-    fsm->waiters_count++;
-}
-
-void fsm_waiter_free(struct fsm *fsm, struct waiter *waiter)
-{
-    fsm_observe_wait_end(fsm, waiter);
-    place_unlink(&waiter->places[0]);
-    fsm_timer_stop(fsm, &waiter->timer);
-    fsm_release(fsm, waiter->value, waiter->value_bytes);
-    fsm->waiters_count--;
-    fsm_pool_give(&fsm->waiters_pool, waiter);
+    fsm_grant_discard(fsm, grant);
 }

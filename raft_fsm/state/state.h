@@ -1,6 +1,6 @@
 /* The structures of the state and the functions that the files of this folder share. Private to raft_fsm/.
  *
- * How to find the way: apply.c takes an entry apart; session.c, lock.c, waiter.c and admin.c are the commands;
+ * How to find the way: apply.c takes an entry apart; session.c, lock.c, several_keys.c, waiter.c and admin.c are the commands;
  * expiry.c and ending.c do what is due; history.c remembers replies; answer.c and effects.c say what happened;
  * crowd.c finds a grant among many; change.c is the only way to a mutable session or lock; image.c, digest.c, snapshot.c
  * and restore.c turn the state into bytes and back; invariants.c checks all of it.
@@ -14,13 +14,16 @@
 #include "common/assert.h"
 #include "common/pool.h"
 #include "common/tree.h"
+#include "protocol/keys.h"
 #include "protocol/limits.h"
 #include "raft_fsm/fsm.h"
 #include "raft_fsm/levels.h"
 #include "raft_fsm/observer.h"
 #include "raft_fsm/rules/succession.h"
+#include "raft_fsm/state/ages.h"
 #include "raft_fsm/state/crowd.h"
 #include "raft_fsm/state/identity.h"
+#include "raft_fsm/state/lock_objects.h"
 #include "raft_fsm/state/timer.h"
 
 enum {
@@ -33,25 +36,6 @@ enum {
 #define FSM_TOKEN_COUNTER_MAX  ((UINT64_C(1) << FSM_TOKEN_COUNTER_BITS) - 1)
 #define FSM_TIME_MS_MAX        (UINT64_MAX >> 2) /* of an entry; no deadline overflows */
 #define FSM_NEVER              UINT64_MAX        /* as a deadline: none */
-
-struct session;
-struct lock;
-struct grant;
-struct waiter;
-
-/* ---- what a session or a lock is for digest and snapshot ---- */
-
-enum object_kind { FSM_OBJECT_SESSION = 1, FSM_OBJECT_LOCK = 2 }; /* also the first element of its image */
-enum { FSM_GENERATION_BITS = 28 }; /* one snapshot a second for 8 years, since the state was restored */
-
-struct object {
-    uint64_t hash;       /* of its image, as counted in fsm->digest_sum; 0: not counted yet */
-    uint32_t dirty_slot; /* its place in fsm->dirty, counted from 1; 0: the hash is that of its image */
-    /* The snapshot that has it already, or that it is younger than. */
-    uint32_t generation : FSM_GENERATION_BITS;
-    uint32_t kind : 32 - FSM_GENERATION_BITS; /* enum object_kind */
-};
-_Static_assert(sizeof(struct object) == 16, "each lock has one");
 
 /* ---- answers ---- */
 
@@ -70,7 +54,11 @@ _Static_assert(sizeof(struct object) == 16, "each lock has one");
       "the values that wait for this lock have reached their limit of 4194304 bytes: use smaller values")         \
     X(QUOTA, 8, "") /* fsm->quota_text */                                                                         \
     X(CHANGED, 9, "another administrator has changed this meanwhile: check it, and repeat the command")           \
-    X(NO_PASSWORD, 10, "the access rules have no such section with identity = password: add it, and apply them")
+    X(NO_PASSWORD, 10, "the access rules have no such section with identity = password: add it, and apply them") \
+    X(NOTES, 11,                                                                                                  \
+      "the notes and waiting values of this lock have reached their limit of 4194304 bytes: use smaller ones")    \
+    X(TTL_MAX, 12, "min_hold is longer than the quota ttl-max: use a shorter one, or change the access rules")    \
+    X(LEVEL, 13, "this request needs feature level 3: run `lockstep cluster upgrade`")
 
 enum fsm_detail {
 #define X(name, number, text) FSM_DETAIL_##name = number,
@@ -152,93 +140,13 @@ struct session {
     struct grant *grants_first; /* in order of token */
     struct grant *grants_last;
     uint64_t grants_count;
-    uint32_t waits_count;
+    uint32_t waits_count; /* requests */
     bool indexed;
     bool ended;
     uint8_t ended_reason;  /* enum proto_end_reason */
     uint64_t ended_ms;     /* cluster time of the entry in which it ended */
     uint64_t ended_number; /* its place among those whose grants wait to be freed */
     struct session *ending_next;
-};
-
-/* What keeps a key closed without a holder. */
-struct closure {
-    struct lock *lock;
-    uint64_t delay_until_ms; /* 0: no lock-delay */
-    uint64_t session_id;     /* of the last holder; 0: closed for the quiet time */
-    uint8_t delay_digest[PROTO_DIGEST_BYTES];
-    struct timer delay_timer;
-};
-
-/* What only a lock has that is waited for, closed, or has a value: most have none of it. */
-struct lock_rest {
-    struct place *queue; /* the front; a ring. NULL: nobody waits */
-    uint32_t waiters_count;
-    uint32_t permit_waiters; /* those among them that ask for permits: they bind `limit` */
-    struct closure *closure; /* may be NULL */
-    uint8_t *value;          /* NULL: none */
-    uint32_t value_bytes;
-    uint32_t waiting_bytes;  /* of the waiters' values */
-    uint64_t pending_number; /* its place among the locks whose handing on is not finished; 0: finished */
-    struct lock *pending_next;
-    struct lock *pending_previous;
-};
-
-struct lock {
-    struct object object;
-    struct grant *grants; /* the first in order of token; a ring. NULL: free */
-    uint64_t fence;       /* of the current period; 0 if free */
-    struct lock_rest *rest;
-    uint32_t holders_count;
-    uint16_t permits_used;
-    uint16_t limit;        /* PERMITS held or waited for; else 0 */
-    struct tree_node node; /* last, beside the key, for the sake of lookups */
-    uint8_t mode;          /* of the holders; EXCLUSIVE if free */
-    uint16_t key_bytes;
-    uint8_t key[];
-};
-
-struct grant {
-    struct lock *lock;
-    struct session *session;
-    struct grant *lock_next; /* ring */
-    struct grant *lock_previous;
-    struct grant *session_next; /* list */
-    struct grant *session_previous;
-    uint64_t token;
-    uint64_t own_deadline_ms; /* FSM_NEVER: only the session's */
-    uint32_t granted_ms;      /* observer.c: the lower bits of the cluster time */
-    uint32_t holds;
-    uint16_t permits;   /* PERMITS only */
-    bool seated;        /* crowd.c */
-    struct timer timer; /* if it has an own deadline */
-};
-
-/* Where a waiting request stands in the queue of one lock. */
-struct place {
-    struct lock *lock;
-    struct waiter *waiter;
-    struct place *next; /* ring */
-    struct place *previous;
-};
-
-/* An acquire that waits. */
-struct waiter {
-    struct session *session;
-    struct waiter *older, *newer; /* observer V1 */
-    uint64_t queued_ms;
-    uint64_t request_id;
-    uint64_t deadline_ms; /* FSM_NEVER: for ever */
-    uint64_t ttl_ms;      /* of the grant to come; 0: none */
-    uint8_t *value;       /* to set when granted */
-    uint32_t value_bytes;
-    uint32_t request_digest; /* as in its record */
-    bool has_value;
-    uint8_t mode;
-    uint16_t permits;
-    uint16_t limit;
-    struct timer timer; /* if it has a deadline */
-    struct place places[1];
 };
 
 /* ---- the state ---- */
@@ -285,7 +193,8 @@ struct fsm {
     struct pool rests_pool;
     struct pool closures_pool;
     struct pool grants_pool;
-    struct pool waiters_pool;
+    struct pool waiters_pool;      /* with one place */
+    struct pool wide_waiters_pool; /* with room for PROTO_KEYS_MAX */
     struct pool sessions_pool;
     uint64_t bytes;    /* allocated by fsm_allocate() */
     uint64_t lock_bytes; /* size Z1 */
@@ -307,6 +216,7 @@ struct fsm {
         fsm_grant_cb trace;            /* or NULL */
         void *ctx;
         struct waiter *oldest, *newest;
+        struct ages grants;
     } observed;
 
     /* digest.c */
@@ -380,8 +290,9 @@ void fsm_session_unindex(struct fsm *fsm, struct session *session);
 /* It has no grants and no waits any more. */
 void fsm_session_free(struct fsm *fsm, struct session *session);
 struct lock *fsm_lock_create(struct fsm *fsm, struct proto_bytes key);
-/* Empty removes it. */
-void fsm_lock_put_value(struct fsm *fsm, struct lock *lock, const void *value, uint32_t size);
+/* Empty removes it. From level 3 on it counts for `identity`, which may be NULL. */
+void fsm_lock_put_value(struct fsm *fsm, struct lock *lock, struct proto_bytes value,
+                        struct fsm_identity *identity);
 struct lock_rest *fsm_lock_rest(struct fsm *fsm, struct lock *lock);
 /* Nothing keeps it: no holder, waiter, delay or value. */
 bool fsm_lock_unused(const struct lock *lock);
@@ -390,15 +301,32 @@ void fsm_lock_free(struct fsm *fsm, struct lock *lock);
 void fsm_lock_discard(struct fsm *fsm, struct lock *lock);
 /* Give the rest back if nothing in it is in use. */
 void fsm_lock_trim(struct fsm *fsm, struct lock *lock);
+/* With its note; everything else zero. */
+struct grant *fsm_grant_allocate(struct fsm *fsm, struct proto_bytes note);
+/* Only its memory. */
+void fsm_grant_discard(struct fsm *fsm, struct grant *grant);
 void fsm_grant_link(struct fsm *fsm, struct lock *lock, struct grant *grant);
 void fsm_grant_link_session(struct fsm *fsm, struct grant *grant, struct session *session);
 void fsm_grant_free(struct fsm *fsm, struct grant *grant);
-void fsm_place_link(struct fsm *fsm, struct lock *lock, struct waiter *waiter, struct place *place);
-void fsm_waiter_link(struct fsm *fsm, struct waiter *waiter);
-void fsm_waiter_free(struct fsm *fsm, struct waiter *waiter);
 void fsm_pending_append(struct fsm *fsm, struct lock *lock);
 void fsm_pending_remove(struct fsm *fsm, struct lock *lock);
 uint64_t fsm_deadline_after(const struct fsm *fsm, uint64_t ms);
+
+/* ---- queue.c ---- */
+
+/* With room for its places, and with copies of value and note; everything else zero. */
+struct waiter *fsm_waiter_allocate(struct fsm *fsm, uint32_t places_count, struct proto_bytes value,
+                                   struct proto_bytes note);
+/* Put place number `index` of the waiter at the end of the lock's queue. */
+void fsm_place_link(struct fsm *fsm, struct lock *lock, struct waiter *waiter, uint32_t index);
+/* Count the waiter, when all its places are linked. */
+void fsm_waiter_link(struct fsm *fsm, struct waiter *waiter);
+/* Take it out of all queues, and free it. */
+void fsm_waiter_free(struct fsm *fsm, struct waiter *waiter);
+/* Only the memory: the whole state goes. A waiter goes with the last of its places. */
+void fsm_queue_discard(struct fsm *fsm, struct lock_rest *rest);
+uint32_t fsm_place_index(const struct place *place);
+bool fsm_place_is_first(const struct place *place);
 
 /* ---- closure.c ---- */
 
@@ -406,6 +334,10 @@ uint64_t fsm_deadline_after(const struct fsm *fsm, uint64_t ms);
 const struct closure *fsm_closure_of(const struct lock *lock);
 /* Find or create it. The caller sets a deadline in it. */
 struct closure *fsm_closure_get(struct fsm *fsm, struct lock *lock);
+/* Until then the closure runs. */
+uint64_t fsm_closure_until_ms(const struct closure *closure);
+/* The lock has lost its holder. `identity` may be NULL. */
+void fsm_closure_charge(struct closure *closure, struct fsm_identity *identity);
 /* Free it if none of its deadlines runs. */
 void fsm_closure_trim(struct fsm *fsm, struct lock *lock);
 
@@ -435,6 +367,8 @@ void fsm_token_raise(struct fsm *fsm, uint64_t token_floor);
 bool fsm_is_quiet(const struct fsm *fsm);
 /* Until then the lock behaves as during a lock-delay. */
 void fsm_quiet_close(struct fsm *fsm, struct lock *lock);
+/* Undo that if nobody waits for the lock now. */
+void fsm_quiet_leave(struct fsm *fsm, struct lock *lock);
 
 /* ---- lock.c ---- */
 
@@ -443,7 +377,10 @@ struct grant_wish {
     uint16_t permits;
     uint16_t limit;
     uint64_t ttl_ms;
+    uint64_t min_hold_ms;
+    struct proto_bytes note;
 };
+struct grant_wish fsm_acquire_wish(const struct proto_lock_acquire *body);
 /* The lock's mode and holders admit it now. */
 bool fsm_lock_admits(const struct fsm *fsm, const struct lock *lock, const struct grant_wish *wish);
 /* Admitted already; the session is alive. */
@@ -452,27 +389,49 @@ struct grant *fsm_grant_create(struct fsm *fsm, struct lock *lock, struct sessio
 /* Take the grant out of the lock and free it. The caller hands the lock on. */
 void fsm_grant_end(struct fsm *fsm, struct grant *grant);
 void fsm_answer_grant(const struct grant *grant, struct answer *ret);
+/* `lock` may be NULL in the quiet time. `key_index` is its place among the keys of the request. */
+void fsm_answer_held(struct fsm *fsm, const struct lock *lock, uint32_t key_index, struct answer *ret);
+
+/* ---- several_keys.c ---- */
+
+void fsm_several_acquire(struct fsm *fsm, const struct call *call, struct answer *ret);
+bool fsm_several_would_wait(const struct fsm *fsm, const struct proto_lock_acquire *body);
+
+/* ---- min_hold.c ---- */
+
+void fsm_min_hold_begin(struct fsm *fsm, const struct grant *grant, uint64_t min_hold_ms);
+void fsm_min_hold_end(struct fsm *fsm, struct lock *lock);
 
 /* ---- hand_on.c ---- */
 
 /* Grant to those at the front of the queue as the mode admits. May free the lock: it is not to be used after. */
 void fsm_lock_hand_on(struct fsm *fsm, struct lock *lock);
+/* A waiter has left this lock's queue because of another lock. May free the lock. */
+void fsm_lock_hand_on_later(struct fsm *fsm, struct lock *lock);
 /* Go on with the locks whose handing on ran out of its share of an earlier entry. */
 void fsm_pending_run(struct fsm *fsm);
-/* Or grant the free lock to the client whose session it was, if it waits for it. The caller hands the lock on. */
-void fsm_lock_delay_begin(struct fsm *fsm, struct lock *lock, const struct session *session);
+/* It is first in all its queues, and all its locks admit it. */
+bool fsm_waiter_can_be_granted(const struct fsm *fsm, const struct waiter *waiter);
+/* Or grant the free lock to the client whose session it was, if it waits for it. The caller hands the lock on.
+ * @param token  of the grant that has ended */
+void fsm_lock_delay_begin(struct fsm *fsm, struct lock *lock, const struct session *session, uint64_t token);
 void fsm_lock_delay_end(struct fsm *fsm, struct lock *lock);
-/* A lock-delay runs that the end of an earlier session of the same client began. */
+/* Only a lock-delay closes the lock, and the end of an earlier session of the same client began it. */
 bool fsm_lock_delay_is_of(const struct lock *lock, const struct session *session);
+/* Its min_hold has ended: if a lock-delay runs and its client waits, grant it. The caller hands the lock on. */
+void fsm_lock_delay_resume(struct fsm *fsm, struct lock *lock);
+/* Take `work` from a share of the entry, or what is left of it. */
+void fsm_share_spend(uint32_t *share, uint32_t work);
 
 /* ---- waiter.c ---- */
 
-/* Queue the call's acquire. */
-struct waiter *fsm_waiter_create(struct fsm *fsm, struct lock *lock, const struct call *call);
-/* Leave the queue with `answer`, tell it, and free the waiter. The caller hands the lock on. */
-void fsm_waiter_end(struct fsm *fsm, struct waiter *waiter, const struct answer *answer);
-/* The same with only a status. */
-void fsm_waiter_end_status(struct fsm *fsm, struct waiter *waiter, enum proto_status status);
+/* Queue the call's acquire at these locks, one for each of its keys. */
+struct waiter *fsm_waiter_create(struct fsm *fsm, struct lock *const *locks, uint32_t count,
+                                 const struct call *call);
+/* Leave all queues with `answer`, tell it, and free the waiter. The caller hands `lock` on, which is one of its locks. */
+void fsm_waiter_end(struct fsm *fsm, struct waiter *waiter, const struct lock *lock, const struct answer *answer);
+/* End it with only a status, and hand its locks on. */
+void fsm_waiter_give_up(struct fsm *fsm, struct waiter *waiter, enum proto_status status);
 struct grant_wish fsm_waiter_wish(const struct waiter *waiter);
 
 /* ---- ending.c ---- */
@@ -506,6 +465,10 @@ void fsm_history_forget(struct fsm *fsm, struct session *session, uint64_t reque
 void fsm_history_forget_finished(struct fsm *fsm, struct session *session);
 void fsm_history_free(struct fsm *fsm, struct session *session);
 
+/* ---- query.c ---- */
+
+struct proto_holder fsm_holder_of(const struct fsm *fsm, struct cluster_time as_of, const struct grant *grant);
+
 /* ---- answer.c ---- */
 
 void fsm_answer_status(struct answer *ret, enum proto_status status);
@@ -531,8 +494,8 @@ void fsm_arena_done(struct fsm *fsm);
 
 /* ---- observer.c; call each before the change ---- */
 
-void fsm_observe_grant(const struct fsm *fsm, const struct lock *lock, struct grant *grant);
-void fsm_observe_grant_end(const struct fsm *fsm, const struct grant *grant, enum proto_end_reason reason);
+void fsm_observe_grant(struct fsm *fsm, const struct lock *lock, const struct grant *grant);
+void fsm_observe_grant_end(struct fsm *fsm, const struct grant *grant, enum proto_end_reason reason);
 void fsm_observe_wait(struct fsm *fsm, struct waiter *waiter);
 void fsm_observe_wait_end(struct fsm *fsm, const struct waiter *waiter);
 void fsm_observe_renewal(const struct fsm *fsm, const struct session *session);
@@ -555,12 +518,14 @@ void fsm_dirty_trim(struct fsm *fsm);
 /* The object is about to change or go: write it as it was, if the running snapshot does not have it. */
 void fsm_snapshot_preserve(struct fsm *fsm, struct object *object);
 
-/* ---- restore_object.c ---- */
+/* ---- restore_object.c, restore_lock.c ---- */
 
 struct restore_links; /* what is linked once every object is there */
 /* Build the object of an image. @return NULL, or what is wrong with it. */
 const char *fsm_restore_globals(struct fsm *fsm, const void *image, size_t size);
 const char *fsm_restore_session(struct fsm *fsm, struct restore_links *links, const void *image, size_t size);
+/* A request digest that is there, so not 0. */
+uint32_t fsm_restore_request_digest(struct cursor *in);
 const char *fsm_restore_lock(struct fsm *fsm, struct restore_links *links, const void *image, size_t size);
 
 /* ---- restore_link.c ---- */

@@ -35,8 +35,11 @@ struct waiter *fsm_timer_waiter(const struct timer *timer)
     return OBJECT_OF(struct waiter, timer, timer);
 }
 
-struct closure *fsm_timer_delay(const struct timer *timer)
+struct closure *fsm_timer_closure(const struct timer *timer)
 {
+    if (timer->kind == FSM_TIMER_MIN_HOLD) {
+        return OBJECT_OF(struct closure, min_hold_timer, timer);
+    }
     LOCKSTEP_ASSERT(timer->kind == FSM_TIMER_DELAY);
     return OBJECT_OF(struct closure, delay_timer, timer);
 }
@@ -51,7 +54,9 @@ uint64_t fsm_timer_deadline(const struct timer *timer)
     case FSM_TIMER_WAITER:
         return fsm_timer_waiter(timer)->deadline_ms;
     case FSM_TIMER_DELAY:
-        return fsm_timer_delay(timer)->delay_until_ms;
+        return fsm_timer_closure(timer)->delay_until_ms;
+    case FSM_TIMER_MIN_HOLD:
+        return fsm_timer_closure(timer)->min_hold_until_ms;
     }
     LOCKSTEP_ASSERT(!"a kind of timer");
     return 0;
@@ -77,9 +82,10 @@ bool fsm_timer_precedes(const struct timer *left, const struct timer *right)
         return fsm_timer_grant(left)->token < fsm_timer_grant(right)->token;
     case FSM_TIMER_WAITER:
         return waiter_precedes(fsm_timer_waiter(left), fsm_timer_waiter(right));
-    case FSM_TIMER_DELAY: {
-        const struct lock *a = fsm_timer_delay(left)->lock;
-        const struct lock *b = fsm_timer_delay(right)->lock;
+    case FSM_TIMER_DELAY:
+    case FSM_TIMER_MIN_HOLD: {
+        const struct lock *a = fsm_timer_closure(left)->lock;
+        const struct lock *b = fsm_timer_closure(right)->lock;
         return fsm_compare_bytes(a->key, a->key_bytes, b->key, b->key_bytes) < 0;
     }
     }

@@ -1,4 +1,4 @@
-/* Deadlines of sessions, grants, waits and lock-delays in one heap.
+/* Deadlines of sessions, grants, waits, lock-delays and min_holds in one heap.
  *
  * A deadline may be raised without touching the heap: the heap then holds an earlier time than the true one, and sorts
  * the object in again when that time has come. So a renewal costs nothing here. */
@@ -11,7 +11,7 @@
 struct fsm;
 
 /* In the order in which equal deadlines are handled. */
-enum timer_kind { FSM_TIMER_SESSION, FSM_TIMER_GRANT, FSM_TIMER_WAITER, FSM_TIMER_DELAY };
+enum timer_kind { FSM_TIMER_SESSION, FSM_TIMER_GRANT, FSM_TIMER_WAITER, FSM_TIMER_DELAY, FSM_TIMER_MIN_HOLD };
 
 /* Packed, so that a grant has no padding. */
 struct __attribute__((packed)) timer {
@@ -51,6 +51,6 @@ bool fsm_timer_entry_sound(const struct timers *timers, uint32_t at);
 struct session *fsm_timer_session(const struct timer *timer);
 struct grant *fsm_timer_grant(const struct timer *timer);
 struct waiter *fsm_timer_waiter(const struct timer *timer);
-struct closure *fsm_timer_delay(const struct timer *timer);
+struct closure *fsm_timer_closure(const struct timer *timer);
 
 #endif

@@ -54,11 +54,7 @@ static void the_released_bytes_are_written_again(void **state)
         struct fsm_command command;
         proto_buffer_clear(&written);
         assert_true(fsm_entry_open(&reader, entry.data, entry.size, &error));
-        if (reader.version == 1) {
-            fsm_entry_begin(&writer, &written, reader.time);
-        } else {
-            fsm_entry_begin_2(&writer, &written, reader.time, reader.token_floor);
-        }
+        fsm_entry_begin_version(&writer, &written, reader.version, reader.time, reader.token_floor);
         while (fsm_entry_next(&reader, &command, &error)) {
             assert_true(fsm_entry_add(&writer, &command));
         }

@@ -85,7 +85,7 @@ static void check_written_again(struct world *world, struct proto_bytes entry)
     LOCKSTEP_ASSERT(reader.time.ms <= world->time_ms);
     proto_buffer_init(&again, FSM_ENTRY_BYTES_MAX);
     if (reader.version == 2) {
-        fsm_entry_begin_2(&writer, &again, reader.time, reader.token_floor);
+        fsm_entry_begin_version(&writer, &again, reader.version, reader.time, reader.token_floor);
     } else {
         fsm_entry_begin(&writer, &again, reader.time);
     }
@@ -136,7 +136,7 @@ static void begin_entry(struct world *world)
         proto_buffer_clear(&world->entry);
         struct cluster_time time = {world->time_ms};
         if (fsm_level(world->leader) >= 2) {
-            fsm_entry_begin_2(&world->writer, &world->entry, time, 0);
+            fsm_entry_begin_version(&world->writer, &world->entry, (unsigned)fsm_level(world->leader), time, 0);
         } else {
             fsm_entry_begin(&world->writer, &world->entry, time);
         }
@@ -162,7 +162,7 @@ static void choose_upgrade(struct world *world, struct fsm_upgrade *ret_upgrade)
         end_entry(world);
     }
     proto_buffer_clear(&world->entry);
-    fsm_entry_begin_2(&world->writer, &world->entry, (struct cluster_time){world->time_ms}, input_u16(&world->input));
+    fsm_entry_begin_version(&world->writer, &world->entry, 2, (struct cluster_time){world->time_ms}, input_u16(&world->input));
     world->open = true;
     *ret_upgrade = (struct fsm_upgrade){
         .level = 2, .formation_id = UINT64_C(1) + input_byte(&world->input), .token_floor = input_u16(&world->input)};

@@ -35,6 +35,20 @@ static void put_bytes(struct render *render, const char *name, struct proto_byte
     }
 }
 
+static void put_number(struct render *render, const char *name, uint64_t number)
+{
+    if (number != 0) {
+        put(render, " %s=%" PRIu64, name, number);
+    }
+}
+
+static void put_age(struct render *render, const char *name, struct proto_age age)
+{
+    if (age.known) {
+        put(render, " %s=%" PRIu64, name, age.ms);
+    }
+}
+
 static void put_grant(struct render *render, const struct proto_reply *reply)
 {
     const struct proto_grant_reply *grant = &reply->body.grant;
@@ -64,6 +78,12 @@ static void put_holder(struct render *render, const struct story *story, const s
         put(render, " holds=%" PRIu32, holder->holds);
     }
     put(render, " left=%" PRIu64, holder->remaining_ms);
+    static const char *const causes[] = {"", " (lock-delay)", " (min_hold)", " (quiet time)", " (queue)"};
+    put(render, "%s", causes[holder->blocked_by]);
+    put_number(render, "key", holder->key_index);
+    put_age(render, "held", holder->held);
+    put_bytes(render, "identity", holder->identity);
+    put_bytes(render, "note", holder->note);
 }
 
 static void put_ok(struct render *render, const struct proto_reply *reply)
@@ -163,6 +183,8 @@ static void put_lock(struct render *render, const struct story *story, const str
     if (lock->delay_remaining_ms != 0) {
         put(render, " delay=%" PRIu64, lock->delay_remaining_ms);
     }
+    put_number(render, "min_hold", lock->min_hold_remaining_ms);
+    put_number(render, "token", lock->holders_count == 0 ? lock->token : 0);
     if (lock->has_value) {
         put_bytes(render, "value", lock->value);
     }
@@ -177,6 +199,8 @@ static void put_lock(struct render *render, const struct story *story, const str
         if (waiter->remaining_ms != PROTO_WAIT_FOREVER) {
             put(render, " left=%" PRIu64, waiter->remaining_ms);
         }
+        put_age(render, "waited", waiter->waited);
+        put_number(render, "keys", waiter->keys_count > 1 ? waiter->keys_count : 0);
         put(render, ")");
     }
 }
@@ -194,6 +218,8 @@ static void put_lock_rows(struct render *render, const struct story *story, cons
         if (row->delay_remaining_ms != 0) {
             put(render, " delay=%" PRIu64, row->delay_remaining_ms);
         }
+        put_age(render, "held", row->held);
+        put_age(render, "waited", row->waited);
         put(render, "]");
     }
 }
@@ -204,9 +230,27 @@ static void put_session_rows(struct render *render, const struct story *story,
     put(render, "%" PRIu32 " sessions%s", list->count, list->more ? " and more" : "");
     for (uint32_t i = 0; i < list->count; i++) {
         const struct proto_session_row *row = &list->rows[i];
-        put(render, " [%s left=%" PRIu64 " grants=%" PRIu64 " waits=%" PRIu64 " last=%" PRIu64 " floor=%" PRIu64 "]",
+        put(render, " [%s left=%" PRIu64 " grants=%" PRIu64 " waits=%" PRIu64 " last=%" PRIu64 " floor=%" PRIu64,
             story_actor_name(story, row->session_id), row->remaining_ms, row->grants_count, row->waits_count,
             row->last_request_id, row->ack_floor);
+        put_age(render, "held", row->held);
+        put_age(render, "waited", row->waited);
+        put_bytes(render, "identity", row->identity);
+        put(render, "]");
+    }
+}
+
+static void put_identity_rows(struct render *render, const struct proto_identity_list_reply *list)
+{
+    put(render, "%" PRIu32 " identities", list->count);
+    for (uint32_t i = 0; i < list->count; i++) {
+        const struct proto_identity_row *row = &list->rows[i];
+        put(render, " [%.*s", (int)row->identity.size, (const char *)row->identity.data);
+        put_number(render, "grants", row->grants_count);
+        put_number(render, "waits", row->waits_count);
+        put_number(render, "closed", row->closed_count);
+        put_number(render, "bytes", row->bytes_count);
+        put(render, "]");
     }
 }
 
@@ -231,6 +275,10 @@ void render_query(struct render *render, const struct story *story, const struct
     case PROTO_REQUEST_GET:
         put_status(render, reply->body.request.status);
         put(render, " token=%" PRIu64, reply->body.request.token);
+        put_number(render, "ahead", reply->body.request.ahead);
+        break;
+    case PROTO_IDENTITY_LIST:
+        put_identity_rows(render, &reply->body.identity_list);
         break;
     default:
         put_session_rows(render, story, &reply->body.session_list);

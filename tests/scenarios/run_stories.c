@@ -71,7 +71,11 @@ static void apply(struct run *run, const struct batch *batch, uint64_t time_ms, 
     struct fsm_entry_writer writer;
     struct proto_buffer buffer;
     proto_buffer_init(&buffer, FSM_ENTRY_BYTES_MAX);
-    fsm_entry_begin(&writer, &buffer, (struct cluster_time){time_ms});
+    const struct fsm_command *first = &batch->lines[0].command;
+    bool upgrades = commands > 0 && first->kind == PROTO_CLUSTER_UPGRADE;
+    /* A leader writes the version of its level. The newest shows what else a level does with a command. */
+    unsigned version = upgrades || fsm_level(run->fsm) >= 2 ? FSM_ENTRY_VERSION_MAX : 1;
+    fsm_entry_begin_version(&writer, &buffer, version, (struct cluster_time){time_ms}, 0);
     for (unsigned i = 0; i < commands; i++) {
         LOCKSTEP_ASSERT(fsm_entry_add(&writer, &batch->lines[i].command));
     }

@@ -7,12 +7,19 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/assert.h"
+#include "protocol/keys.h"
+#include "raft_fsm/access_state.h"
+
 enum { DEFAULT_TTL_MS = 60 * 1000 };
 
 /* The named arguments of a line, whatever the verb. */
 struct arguments {
     const char *key;
-    const char *owner, *secret, *value, *reason, *prefix, *after;
+    const char *owner, *secret, *value, *reason, *prefix, *after, *note, *also, *identity;
+    uint64_t min_hold_ms, level, locks, waits, bytes;
+    bool opens, plain;
+    uint8_t *packed; /* of the line */
     uint64_t ttl_ms, delay_ms, wait_ms, token, fence, id, floor, target, resume, permits, limit, max;
     bool has_ttl, has_id, has_floor, shared, exclusive, reentrant, all;
 };
@@ -94,16 +101,19 @@ static bool argument_named(const char *name, const char *text, struct arguments 
         uint64_t *number;
     } numbers[] = {{"token", &a->token}, {"fence", &a->fence},   {"id", &a->id},
                    {"floor", &a->floor}, {"resume", &a->resume}, {"max", &a->max},
-                   {"target", &a->target}};
+                   {"target", &a->target}, {"level", &a->level},   {"locks", &a->locks},
+                   {"waits", &a->waits}, {"bytes", &a->bytes}};
     struct {
         const char *name;
         uint64_t *ms;
-    } durations[] = {{"ttl", &a->ttl_ms}, {"delay", &a->delay_ms}, {"wait", &a->wait_ms}};
+    } durations[] = {{"ttl", &a->ttl_ms}, {"delay", &a->delay_ms}, {"wait", &a->wait_ms},
+                     {"min_hold", &a->min_hold_ms}};
     struct {
         const char *name;
         const char **text;
     } texts[] = {{"owner", &a->owner},   {"secret", &a->secret}, {"value", &a->value},
-                 {"reason", &a->reason}, {"prefix", &a->prefix}, {"after", &a->after}};
+                 {"reason", &a->reason}, {"prefix", &a->prefix}, {"after", &a->after},
+                 {"note", &a->note},     {"also", &a->also},     {"identity", &a->identity}};
     a->has_ttl = a->has_ttl || strcmp(name, "ttl") == 0;
     a->has_id = a->has_id || strcmp(name, "id") == 0;
     a->has_floor = a->has_floor || strcmp(name, "floor") == 0;
@@ -143,6 +153,10 @@ static bool argument_bare(const char *word, struct arguments *a)
         a->reentrant = true;
     } else if (strcmp(word, "all") == 0) {
         a->all = true;
+    } else if (strcmp(word, "opens") == 0) {
+        a->opens = true;
+    } else if (strcmp(word, "plain") == 0) {
+        a->plain = true;
     } else if (a->key == NULL) {
         a->key = word;
     } else {
@@ -177,6 +191,49 @@ static bool arguments_parse(char **words, unsigned count, struct arguments *ret,
 
 /* ---- verbs: arguments to the body of a command or query ---- */
 
+/* Move the bytes of `buffer` into the line. */
+static struct proto_bytes keep_packed(struct proto_buffer *buffer, const struct arguments *a)
+{
+    struct proto_bytes kept = {a->packed, (uint32_t)buffer->size};
+    LOCKSTEP_ASSERT(!buffer->failed);
+    if (kept.size > 0) {
+        memcpy(a->packed, buffer->data, kept.size);
+    }
+    proto_buffer_done(buffer);
+    return kept;
+}
+
+static struct proto_bytes further_keys(const struct arguments *a)
+{
+    struct proto_buffer keys;
+    proto_buffer_init(&keys, STORY_LINE_BYTES_MAX);
+    for (const char *at = a->also == NULL ? "" : a->also; *at != '\0'; at += *at == ',') {
+        size_t size = strcspn(at, ",");
+        proto_keys_append(&keys, (struct proto_bytes){(const uint8_t *)at, (uint32_t)size});
+        at += size;
+    }
+    return keep_packed(&keys, a);
+}
+
+static void fill_quotas(union proto_request_body *body, const struct arguments *a)
+{
+    struct proto_quotas quotas = proto_quotas_unlimited();
+    const uint64_t given[PROTO_QUOTAS_COUNT] = {[PROTO_QUOTA_LOCKS] = a->locks, [PROTO_QUOTA_WAITS] = a->waits,
+                                                [PROTO_QUOTA_TTL] = a->ttl_ms, [PROTO_QUOTA_BYTES] = a->bytes};
+    for (unsigned i = 0; i < PROTO_QUOTAS_COUNT; i++) {
+        quotas.max[i] = given[i] != 0 ? given[i] : PROTO_UNLIMITED;
+    }
+    struct proto_buffer table;
+    proto_buffer_init(&table, STORY_LINE_BYTES_MAX);
+    fsm_access_table_add(&table, a->identity, &quotas);
+    body->access_apply.version = UINT64_MAX;
+    body->access_apply.table = keep_packed(&table, a);
+}
+static void fill_identities(union proto_request_body *body, const struct arguments *a)
+{
+    (void)a;
+    body->identity_list.max = PROTO_LIST_MAX;
+}
 static void fill_open(union proto_request_body *body, const struct arguments *a)
 {
     body->session_open.owner = bytes_of(a->owner);
@@ -200,6 +257,9 @@ static void fill_acquire(union proto_request_body *body, const struct arguments 
     acquire->ttl_ms = a->ttl_ms;
     acquire->has_value = a->value != NULL;
     acquire->value = bytes_of(a->value);
+    acquire->note = bytes_of(a->note);
+    acquire->min_hold_ms = a->min_hold_ms;
+    acquire->also = further_keys(a);
 }
 static void fill_extend(union proto_request_body *body, const struct arguments *a)
 {
@@ -231,6 +291,7 @@ static void fill_nothing(union proto_request_body *body, const struct arguments 
 static void fill_force_release(union proto_request_body *body, const struct arguments *a)
 {
     body->force_release.key = bytes_of(a->key);
+    body->force_release.opens = a->opens;
     body->force_release.token = a->token;
     body->force_release.reason = bytes_of(a->reason);
 }
@@ -241,6 +302,7 @@ static void fill_key(union proto_request_body *body, const struct arguments *a)
 static void fill_list(union proto_request_body *body, const struct arguments *a)
 {
     body->lock_list.prefix = bytes_of(a->prefix);
+    body->lock_list.plain_only = a->plain;
     body->lock_list.after = bytes_of(a->after);
     body->lock_list.max = a->max != 0 ? (uint32_t)a->max : PROTO_LIST_MAX;
 }
@@ -272,6 +334,9 @@ static const struct verb {
     {"force_release", STORY_COMMAND, PROTO_FORCE_RELEASE, fill_force_release},
     {"kill", STORY_COMMAND, PROTO_SESSION_KILL, fill_nothing},
     {"raise_epoch", STORY_COMMAND, PROTO_EPOCH_RAISE, fill_nothing},
+    {"upgrade", STORY_COMMAND, PROTO_CLUSTER_UPGRADE, fill_nothing},
+    {"quotas", STORY_COMMAND, PROTO_ACCESS_APPLY, fill_quotas},
+    {"identities", STORY_QUERY, PROTO_IDENTITY_LIST, fill_identities},
     {"status", STORY_QUERY, PROTO_LOCK_GET, fill_key},
     {"list", STORY_QUERY, PROTO_LOCK_LIST, fill_list},
     {"sessions", STORY_QUERY, PROTO_SESSION_LIST, fill_sessions},
@@ -301,7 +366,12 @@ static void command_sign(struct story_line *line, const struct arguments *a)
         command->body.session_kill.reason = bytes_of(a->reason);
         return;
     }
+    if (command->kind == PROTO_CLUSTER_UPGRADE) {
+        command->upgrade = (struct fsm_upgrade){.level = a->level, .formation_id = 1};
+        return;
+    }
     if (command->kind == PROTO_SESSION_OPEN) {
+        command->identity = bytes_of(a->identity);
         line->opens = true;
         memcpy(command->digest, actor->digest, sizeof command->digest);
         if (a->secret != NULL) {
@@ -391,6 +461,7 @@ bool story_line_parse(struct story *story, const char *text, struct story_line *
         (void)snprintf(error, error_size, "\"%s\" needs an actor before it, such as A", verb->name);
         return false;
     }
+    arguments.packed = ret_line->packed;
     verb->fill(&ret_line->command.body, &arguments);
     if (verb->verb == STORY_QUERY) {
         query_sign(ret_line, &arguments);

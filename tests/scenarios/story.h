@@ -42,6 +42,7 @@ struct story_line {
     bool opens;                /* the command is session.open: its reply names the actor's session */
     struct fsm_command command;
     struct proto_request query;
+    uint8_t packed[STORY_LINE_BYTES_MAX]; /* further keys, or a table of quotas */
 };
 
 /* Parse the part of a line before "->".

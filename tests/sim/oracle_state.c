@@ -440,7 +440,7 @@ static void apply_due(struct sim *sim, uint64_t index, const struct fsm_entry_re
     }
     proto_buffer_clear(&oracle->early);
     if (entry->version >= 2) {
-        fsm_entry_begin_2(&writer, &oracle->early, entry->time, entry->token_floor); /* it may hand a lock on */
+        fsm_entry_begin_version(&writer, &oracle->early, entry->version, entry->time, entry->token_floor); /* it may hand a lock on */
     } else {
         fsm_entry_begin(&writer, &oracle->early, entry->time);
     }

@@ -266,11 +266,11 @@ void options_done(struct client_options *options)
 static int key_characters(const char *name, struct proto_bytes key)
 {
     char character[TEXT_CHARACTER_BYTES_MAX];
-    if (proto_key_valid(key)) {
+    if (proto_key_is_plain(key)) {
         return LOCKSTEP_OK;
     }
     const char *at = (const char *)key.data;
-    while (proto_key_valid((struct proto_bytes){(const uint8_t *)at, 1})) {
+    while (proto_key_is_plain((struct proto_bytes){(const uint8_t *)at, 1})) {
         at++;
     }
     return result_set(LOCKSTEP_INVALID, "%s: \"%.100s\" has %s; allowed: " KEY_CHARACTERS, name,

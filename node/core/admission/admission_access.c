@@ -23,6 +23,11 @@ static bool add_table(struct core *core, struct request *request)
     rules_free(rules);
     request->table = table.data;
     apply->table = (struct proto_bytes){table.data, (uint32_t)table.size};
+    if (fsm_access_table_level(apply->table) > fsm_level(core->fsm)) {
+        request_refuse(core, request, PROTO_STATUS_UNSUPPORTED,
+                       "bytes-max needs feature level 3: run `lockstep cluster upgrade`", 0);
+        return false;
+    }
     return true;
 }
 

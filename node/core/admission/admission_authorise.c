@@ -118,6 +118,25 @@ static bool is_met(const struct core *core, const struct caller *caller, const s
     return need->kind == NEEDS_SECTION || listed->section->locks;
 }
 
+/* An acquire of several keys needs a rule for each. If one has none, `need` becomes that key's. */
+static bool is_allowed(const struct core *core, const struct request *request, struct need *need,
+                       enum fsm_rules_slot slot)
+{
+    const struct caller *caller = &request->connection->caller;
+    if (request->message.kind != PROTO_LOCK_ACQUIRE) {
+        return is_met(core, caller, need, slot);
+    }
+    struct proto_keys keys;
+    proto_acquire_keys(&request->message.body.lock_acquire, &keys);
+    for (uint32_t i = 0; i < keys.count; i++) {
+        need->key = keys.list[i];
+        if (!is_met(core, caller, need, slot)) {
+            return false;
+        }
+    }
+    return true;
+}
+
 /* ---- rejections ---- */
 
 static void explain_identity(const struct caller *caller, char *why, size_t size)
@@ -174,13 +193,13 @@ static bool deny(struct core *core, struct request *request, const char *why)
 }
 
 /* What the observed rules and their quotas would do with a request that is allowed. */
-static void observe(struct core *core, const struct request *request, const struct need *need)
+static void observe(struct core *core, const struct request *request, struct need *need)
 {
     const struct caller *caller = &request->connection->caller;
     const struct rules_identity *listed = caller->listed[FSM_RULES_OBSERVED];
     const struct proto_request *message = &request->message;
     char why[PROTO_DETAIL_BYTES_MAX];
-    if (!is_met(core, caller, need, FSM_RULES_OBSERVED)) {
+    if (!is_allowed(core, request, need, FSM_RULES_OBSERVED)) {
         explain(request, need, FSM_RULES_OBSERVED, why);
         audit_observed(core, request, why);
         return;
@@ -192,7 +211,9 @@ static void observe(struct core *core, const struct request *request, const stru
     const struct proto_quotas *quotas = &listed->section->quotas;
     enum proto_quota quota = PROTO_QUOTAS_COUNT;
     if (message->kind == PROTO_SESSION_OPEN) {
-        quota = fsm_quota_of_open(identity, quotas, message->body.session_open.ttl_ms);
+        quota = fsm_quota_of_open(core->fsm, identity, quotas, &message->body.session_open);
+    } else if (message->kind == PROTO_LOCK_SET_VALUE) {
+        quota = fsm_quota_of_value(core->fsm, identity, quotas, &message->body.lock_set_value);
     } else if (message->kind == PROTO_LOCK_ACQUIRE) {
         quota = fsm_quota_of_acquire(core->fsm, identity, quotas, message->session_id, &message->body.lock_acquire);
     }
@@ -297,7 +318,7 @@ bool admission_authorise(struct core *core, struct request *request)
         request->keeps = request_keeps_or_returns(request) || operation->kind == PROTO_SESSION_OPEN;
     }
     struct need need = need_of(core, request);
-    bool has_rule = is_met(core, caller, &need, FSM_RULES_APPLIED);
+    bool has_rule = is_allowed(core, request, &need, FSM_RULES_APPLIED);
     if (!has_rule && !is_exempt(core, request, session.id)) {
         explain(request, &need, FSM_RULES_APPLIED, why);
         return deny(core, request, why);

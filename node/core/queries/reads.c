@@ -3,6 +3,7 @@
 
 #include "common/assert.h"
 #include "node/core/core_state.h"
+#include "node/core/queries/addresses.h"
 
 void reads_add(struct core *core, struct request *request)
 {
@@ -45,6 +46,7 @@ static uint64_t answer_query(struct core *core, struct request *request)
     struct proto_reply reply = {.id = 0};
     uint64_t work = fsm_query(core->fsm, time_of(core, request), &request->message, &core->rows, &reply);
     reply.applied_index = core->applied_index;
+    addresses_fill(core, &reply, &core->rows);
     if (reply.kind == PROTO_SESSION_GET && reply.status == PROTO_STATUS_OK) {
         caller_conceal(&request->connection->caller, &core->rows.sessions[0]);
     }

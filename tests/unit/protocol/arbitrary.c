@@ -1,5 +1,7 @@
 /* Random messages that are valid. */
 #include "arbitrary.h"
+
+#include "arbitrary_values.h"
 #include "tests/support/random.h"
 
 struct arbitrary *arbitrary_create(uint64_t seed)
@@ -20,126 +22,25 @@ uint64_t arbitrary_below(struct arbitrary *arbitrary, uint64_t bound)
     return arbitrary_number(arbitrary) % bound;
 }
 
-static uint64_t below(struct arbitrary *a, uint64_t bound)
-{
-    return arbitrary_below(a, bound);
-}
-
-static bool coin(struct arbitrary *a)
-{
-    return below(a, 2) == 0;
-}
-
-/* Numbers of every width alike. */
-static uint64_t any(struct arbitrary *a)
-{
-    return arbitrary_number(a) >> below(a, 64);
-}
-
-static uint32_t any32(struct arbitrary *a)
-{
-    return (uint32_t)(any(a) >> 32);
-}
-
-static uint64_t within(struct arbitrary *a, uint64_t min, uint64_t max)
-{
-    switch (below(a, 4)) {
-    case 0:
-        return min;
-    case 1:
-        return max;
-    default:
-        return min + below(a, max - min + 1);
-    }
-}
-
-static uint64_t positive(struct arbitrary *a)
-{
-    uint64_t number = any(a);
-    return number > 0 ? number : 1;
-}
-
-/* Mostly short. */
-static uint32_t size_within(struct arbitrary *a, uint32_t min, uint32_t max)
-{
-    uint32_t size = (uint32_t)(below(a, 8) == 0 ? within(a, min, max) : min + below(a, 12));
-    return size <= max ? size : max;
-}
-
-static uint8_t *room(struct arbitrary *a, uint32_t size)
-{
-    uint8_t *at = a->bytes + a->used;
-    assert_true(size <= sizeof a->bytes - a->used);
-    a->used += size;
-    return at;
-}
-
-static struct proto_bytes key_of(struct arbitrary *a, uint32_t size_min)
-{
-    static const char letters[] = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789._:/@-";
-    uint32_t size = size_within(a, size_min, PROTO_KEY_BYTES_MAX);
-    uint8_t *data = room(a, size);
-    for (uint32_t i = 0; i < size; i++) {
-        data[i] = (uint8_t)letters[below(a, sizeof letters - 1)];
-    }
-    return (struct proto_bytes){data, size};
-}
-
-/* Characters of one to four bytes, the first and last of each length among them. */
-static struct proto_bytes text_within(struct arbitrary *a, uint32_t min, uint32_t max)
-{
-    static const char *const characters[] = {" ",
-                                             "a",
-                                             "\"",
-                                             "\\",
-                                             "~",
-                                             "\xC2\xA0",
-                                             "\xC3\xA9",
-                                             "\xDF\xBF",
-                                             "\xE0\xA0\x80",
-                                             "\xED\x9F\xBF",
-                                             "\xEE\x80\x80",
-                                             "\xEF\xBF\xBF",
-                                             "\xF0\x90\x80\x80",
-                                             "\xF4\x8F\xBF\xBF"};
-    uint32_t size = size_within(a, min, max);
-    uint8_t *data = room(a, size);
-    for (uint32_t at = 0; at < size;) {
-        const char *character = characters[below(a, sizeof characters / sizeof characters[0])];
-        if (strlen(character) > size - at) {
-            character = "z";
-        }
-        memcpy(data + at, character, strlen(character));
-        at += (uint32_t)strlen(character);
-    }
-    return (struct proto_bytes){data, size};
-}
-
-static struct proto_bytes binary_of(struct arbitrary *a, uint32_t max)
-{
-    uint32_t size = size_within(a, 0, max);
-    uint8_t *data = room(a, size);
-    for (uint32_t i = 0; i < size; i++) {
-        data[i] = (uint8_t)arbitrary_number(a);
-    }
-    return (struct proto_bytes){data, size};
-}
-
-static struct proto_bytes owner_of(struct arbitrary *a)
-{
-    return text_within(a, 0, PROTO_OWNER_BYTES_MAX);
-}
-
-static struct proto_bytes address_of(struct arbitrary *a)
-{
-    return coin(a) ? bytes_of("") : bytes_of("[2001:db8::17]:7411");
-}
-
 /* ---- requests ---- */
 
 static uint64_t ttl_or_zero(struct arbitrary *a)
 {
     return coin(a) ? 0 : within(a, PROTO_TTL_MS_MIN, PROTO_TTL_MS_MAX);
+}
+
+/* Their lengths differ from each other and from that of `first`, so they do too. */
+static struct proto_bytes further_keys(struct arbitrary *a, struct proto_bytes first)
+{
+    struct proto_buffer also;
+    proto_buffer_init(&also, PROTO_REQUEST_BODY_BYTES_MAX);
+    for (uint32_t left = (uint32_t)within(a, 1, PROTO_KEYS_MAX - 1); left > 0; left--) {
+        uint32_t size = (first.size + 3 * left) % PROTO_KEY_BYTES_MAX + 1;
+        proto_keys_append(&also, text_within(a, size, size));
+    }
+    struct proto_bytes kept = {memcpy(room(a, (uint32_t)also.size), also.data, also.size), (uint32_t)also.size};
+    proto_buffer_done(&also);
+    return kept;
 }
 
 static void make_acquire(struct arbitrary *a, struct proto_lock_acquire *acquire)
@@ -156,6 +57,16 @@ static void make_acquire(struct arbitrary *a, struct proto_lock_acquire *acquire
     acquire->has_value = coin(a);
     if (acquire->has_value) {
         acquire->value = binary_of(a, PROTO_VALUE_BYTES_MAX);
+    }
+    if (a->version < 3 || acquire->reentrant) {
+        return;
+    }
+    bool exclusive = acquire->mode == PROTO_MODE_EXCLUSIVE;
+    acquire->min_hold_ms = exclusive ? within(a, 0, PROTO_MIN_HOLD_MS_MAX) : 0;
+    if (exclusive && !acquire->has_value && coin(a)) {
+        acquire->also = further_keys(a, acquire->key);
+    } else {
+        acquire->note = binary_of(a, PROTO_NOTE_BYTES_MAX);
     }
 }
 
@@ -244,14 +155,15 @@ static void make_request_body(struct arbitrary *a, enum proto_kind kind, union p
         break;
     case PROTO_LOCK_LIST:
         body->lock_list =
-            (struct proto_lock_list){key_of(a, 0), key_of(a, 0), (uint32_t)within(a, 1, PROTO_LIST_MAX)};
+            (struct proto_lock_list){key_of(a, 0), key_of(a, 0), (uint32_t)within(a, 1, PROTO_LIST_MAX), false};
         break;
     case PROTO_FENCE_CHECK:
         body->fence_check = (struct proto_fence_check){key_of(a, 1), any(a)};
         break;
     case PROTO_FORCE_RELEASE:
         body->force_release =
-            (struct proto_force_release){key_of(a, 1), any(a), text_within(a, 1, PROTO_REASON_BYTES_MAX)};
+            (struct proto_force_release){key_of(a, 1), any(a), text_within(a, 1, PROTO_REASON_BYTES_MAX),
+                                         a->version >= 3 && coin(a)};
         break;
     default:
         make_session_body(a, kind, body);
@@ -310,10 +222,16 @@ static void make_request(struct arbitrary *a, uint64_t version, struct proto_req
 
 /* ---- replies ---- */
 
+static struct proto_age any_age(struct arbitrary *a)
+{
+    return coin(a) ? (struct proto_age){.known = true, .ms = any(a)} : (struct proto_age){0};
+}
+
 static struct proto_holder any_holder(struct arbitrary *a)
 {
     return (struct proto_holder){any(a),   owner_of(a), any(a), any(a), (enum proto_mode)below(a, 3),
-                                 any32(a), any32(a),    any(a)};
+                                 any32(a), any32(a),    any(a), any_age(a), owner_of(a), address_of(a),
+                                 binary_of(a, PROTO_NOTE_BYTES_MAX), any32(a), any32(a)};
 }
 
 static void make_lock(struct arbitrary *a, struct proto_lock_reply *lock)
@@ -338,8 +256,11 @@ static void make_lock(struct arbitrary *a, struct proto_lock_reply *lock)
     lock->waiters_shown = size_within(a, 0, PROTO_STATUS_HOLDERS_MAX);
     for (uint32_t i = 0; i < lock->waiters_shown; i++) {
         a->rows.waiters[i] = (struct proto_waiter){
-            any(a), owner_of(a), any(a), (enum proto_mode)below(a, 3), any32(a), any(a)};
+            any(a), owner_of(a), any(a), (enum proto_mode)below(a, 3), any32(a), any(a),
+            any_age(a), owner_of(a), address_of(a), any32(a)};
     }
+    lock->token = any(a);
+    lock->min_hold_remaining_ms = any(a);
 }
 
 static void make_lock_list(struct arbitrary *a, struct proto_lock_list_reply *list)
@@ -350,7 +271,7 @@ static void make_lock_list(struct arbitrary *a, struct proto_lock_list_reply *li
     for (uint32_t i = 0; i < list->count; i++) {
         a->rows.locks[i] = (struct proto_lock_row){
             key_of(a, 1), (enum proto_mode)below(a, 3), any(a), any(a), any(a), any(a), owner_of(a), any(a),
-            any(a)};
+            any(a), any(a), any(a), any_age(a), any_age(a), owner_of(a), address_of(a)};
     }
 }
 
@@ -361,7 +282,8 @@ static void make_session_list(struct arbitrary *a, struct proto_session_list_rep
     list->count = size_within(a, 0, PROTO_LIST_MAX);
     for (uint32_t i = 0; i < list->count; i++) {
         a->rows.sessions[i] = (struct proto_session_row){any(a), owner_of(a), any(a), any(a), any(a),
-                                                         any(a), any(a),      any(a), any(a)};
+                                                         any(a), any(a),      any(a), any(a),
+                                                         any_age(a), any_age(a), owner_of(a), address_of(a)};
     }
 }
 
@@ -369,7 +291,8 @@ static void make_identity_list(struct arbitrary *a, struct proto_identity_list_r
 {
     *list = (struct proto_identity_list_reply){a->rows.identities, size_within(a, 0, PROTO_LIST_MAX), coin(a)};
     for (uint32_t i = 0; i < list->count; i++) {
-        a->rows.identities[i] = (struct proto_identity_row){owner_of(a), any(a), any(a), any(a), any(a), any(a)};
+        a->rows.identities[i] =
+            (struct proto_identity_row){owner_of(a), any(a), any(a), any(a), any(a), any(a), any(a), any(a)};
     }
 }
 
@@ -453,7 +376,7 @@ static void make_done(struct arbitrary *a, struct proto_reply *reply)
         reply->body.fence.fence = any(a);
         break;
     case PROTO_REQUEST_GET:
-        reply->body.request = (struct proto_request_reply){any_status(a), any(a), any(a)};
+        reply->body.request = (struct proto_request_reply){any_status(a), any(a), any(a), any(a)};
         break;
     case PROTO_CLUSTER_UPGRADE:
         reply->body.upgrade = (struct proto_upgrade_reply){any(a), any(a)};
@@ -549,7 +472,7 @@ void arbitrary_message(struct arbitrary *a, enum message_kind kind, struct messa
     memset(ret_message, 0, sizeof *ret_message);
     a->used = 0;
     ret_message->kind = kind;
-    ret_message->version = within(a, PROTO_VERSION_MIN, PROTO_VERSION_MAX);
+    a->version = ret_message->version = within(a, PROTO_VERSION_MIN, PROTO_VERSION_MAX);
     switch (kind) {
     case MESSAGE_HELLO_REQUEST:
         ret_message->as.hello_request.version_min = within(a, 0, 9);

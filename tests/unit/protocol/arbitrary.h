@@ -6,6 +6,7 @@
 
 struct arbitrary {
     uint64_t state;
+    uint64_t version; /* of the message that is being made */
     struct proto_rows rows; /* the rows of the last reply */
     size_t used;
     uint8_t bytes[512 * 1024]; /* the strings of the last message */

@@ -110,7 +110,14 @@ static void every_byte_of_a_key(void **state)
     for (unsigned i = 0; i < 256; i++) {
         uint8_t byte = (uint8_t)i;
         bool good = byte != 0 && strchr(allowed, byte) != NULL;
-        assert_true(proto_key_valid((struct proto_bytes){&byte, 1}) == good);
+        assert_true(proto_key_is_plain((struct proto_bytes){&byte, 1}) == good);
+        assert_true(proto_key_valid((struct proto_bytes){&byte, 1}) == (byte >= 0x20 && byte < 0x7F));
+    }
+    assert_true(proto_key_valid(bytes_of("gr\xC3\xB6\xC3\x9F" "e \xF0\x9F\x94\x92")));
+    static const char *const invalid[] = {"a\xC2\x85", "a\xD8\x9C", "a\xE2\x80\x8F", "a\xE2\x80\xA8",
+                                          "a\xC0\xAF", "a\xED\xA0\x80", "a\xE2\x80"};
+    for (size_t i = 0; i < sizeof invalid / sizeof invalid[0]; i++) {
+        assert_int_equal(proto_key_valid_bytes(bytes_of(invalid[i])), 1);
     }
 }
 

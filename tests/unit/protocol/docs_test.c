@@ -197,7 +197,7 @@ static void put_fields(struct proto_buffer *out, const struct vector *vector, co
     struct proto_buffer body;
     proto_buffer_init(&body, TEXT_BYTES_MAX);
     if (message->kind == MESSAGE_REQUEST) {
-        render_request_body(&body, message->as.request.kind, &message->as.request.body);
+        render_request_body(&body, message->version, message->as.request.kind, &message->as.request.body);
     } else if (message->kind == MESSAGE_REPLY) {
         render_reply_body(&body, message->version, &message->as.reply);
     } else {

@@ -59,6 +59,16 @@ void render_text(struct proto_buffer *text, const char *name, struct proto_bytes
     render_quoted(text, string);
 }
 
+void render_texts(struct proto_buffer *text, const char *name, const struct proto_bytes *strings, uint32_t count)
+{
+    render_word(text, name, "[");
+    for (uint32_t i = 0; i < count; i++) {
+        render_string(text, i > 0 ? " " : "");
+        render_quoted(text, strings[i]);
+    }
+    render_string(text, "]");
+}
+
 void render_binary(struct proto_buffer *text, const char *name, struct proto_bytes binary)
 {
     render_word(text, name, "0x");
@@ -104,7 +114,7 @@ static void render_request(struct proto_buffer *text, uint64_t version, const st
     } else if (operation->served_by == PROTO_QUERY) {
         render_bool(text, "stale", request->stale);
     }
-    render_request_body(text, request->kind, &request->body);
+    render_request_body(text, version, request->kind, &request->body);
     if (operation->sent_by == PROTO_SESSION && version >= 2) {
         render_ranges(text, &request->ack_ranges);
     }
@@ -189,12 +199,7 @@ static void render_hello_reply(struct proto_buffer *text, const struct proto_hel
     }
     render_uint(text, "formation_id", hello->formation_id);
     render_uint(text, "replaced_formation_id", hello->replaced_formation_id);
-    render_word(text, "members", "[");
-    for (uint32_t i = 0; i < hello->members_count; i++) {
-        render_string(text, i > 0 ? " " : "");
-        render_quoted(text, hello->members[i]);
-    }
-    render_string(text, "]");
+    render_texts(text, "members", hello->members, hello->members_count);
     if (hello->features != 0) {
         render_uint(text, "features", hello->features);
     }

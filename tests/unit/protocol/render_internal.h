@@ -13,6 +13,8 @@ void render_optional(struct proto_buffer *text, const char *name, bool present, 
 void render_word(struct proto_buffer *text, const char *name, const char *word);
 /* name=[1 2 3] */
 void render_numbers(struct proto_buffer *text, const char *name, const uint64_t *numbers, uint32_t count);
+/* name=["a" "b"] */
+void render_texts(struct proto_buffer *text, const char *name, const struct proto_bytes *strings, uint32_t count);
 /* As it is. */
 void render_string(struct proto_buffer *text, const char *string);
 

@@ -1,7 +1,22 @@
 /* The bodies of replies as text. */
 #include "render_internal.h"
 
-static void render_holder(struct proto_buffer *text, const struct proto_holder *holder)
+static void render_age(struct proto_buffer *text, const char *name, struct proto_age age)
+{
+    if (age.known) {
+        render_uint(text, name, age.ms);
+    } else {
+        render_word(text, name, "nil");
+    }
+}
+
+static void render_client(struct proto_buffer *text, struct proto_bytes identity, struct proto_bytes address)
+{
+    render_text(text, "identity", identity);
+    render_text(text, "address", address);
+}
+
+static void render_holder(struct proto_buffer *text, uint64_t version, const struct proto_holder *holder)
 {
     render_uint(text, "session_id", holder->session_id);
     render_text(text, "owner", holder->owner);
@@ -11,9 +26,16 @@ static void render_holder(struct proto_buffer *text, const struct proto_holder *
     render_uint(text, "permits", holder->permits);
     render_uint(text, "holds", holder->holds);
     render_uint(text, "remaining_ms", holder->remaining_ms);
+    if (version >= 3) {
+        render_age(text, "held_ms", holder->held);
+        render_client(text, holder->identity, holder->address);
+        render_binary(text, "note", holder->note);
+        render_uint(text, "blocked_by", holder->blocked_by);
+        render_uint(text, "key_index", holder->key_index);
+    }
 }
 
-static void render_waiter(struct proto_buffer *text, const struct proto_waiter *waiter)
+static void render_waiter(struct proto_buffer *text, uint64_t version, const struct proto_waiter *waiter)
 {
     render_uint(text, "session_id", waiter->session_id);
     render_text(text, "owner", waiter->owner);
@@ -21,6 +43,11 @@ static void render_waiter(struct proto_buffer *text, const struct proto_waiter *
     render_uint(text, "mode", waiter->mode);
     render_uint(text, "permits", waiter->permits);
     render_uint(text, "remaining_ms", waiter->remaining_ms);
+    if (version >= 3) {
+        render_age(text, "waited_ms", waiter->waited);
+        render_client(text, waiter->identity, waiter->address);
+        render_uint(text, "keys_count", waiter->keys_count);
+    }
 }
 
 static void row_begin(struct proto_buffer *text, uint32_t at)
@@ -33,7 +60,7 @@ static void row_end(struct proto_buffer *text)
     render_string(text, " }");
 }
 
-static void render_lock(struct proto_buffer *text, const struct proto_lock_reply *lock)
+static void render_lock(struct proto_buffer *text, uint64_t version, const struct proto_lock_reply *lock)
 {
     render_uint(text, "mode", lock->mode);
     render_uint(text, "limit", lock->limit);
@@ -46,20 +73,24 @@ static void render_lock(struct proto_buffer *text, const struct proto_lock_reply
     render_word(text, "holders", "[");
     for (uint32_t i = 0; i < lock->holders_shown; i++) {
         row_begin(text, i);
-        render_holder(text, &lock->holders[i]);
+        render_holder(text, version, &lock->holders[i]);
         row_end(text);
     }
     render_string(text, "]");
     render_word(text, "waiters", "[");
     for (uint32_t i = 0; i < lock->waiters_shown; i++) {
         row_begin(text, i);
-        render_waiter(text, &lock->waiters[i]);
+        render_waiter(text, version, &lock->waiters[i]);
         row_end(text);
     }
     render_string(text, "]");
+    if (version >= 3) {
+        render_uint(text, "token", lock->token);
+        render_uint(text, "min_hold_remaining_ms", lock->min_hold_remaining_ms);
+    }
 }
 
-static void render_lock_list(struct proto_buffer *text, const struct proto_lock_list_reply *list)
+static void render_lock_list(struct proto_buffer *text, uint64_t version, const struct proto_lock_list_reply *list)
 {
     render_bool(text, "more", list->more);
     render_word(text, "rows", "[");
@@ -75,12 +106,19 @@ static void render_lock_list(struct proto_buffer *text, const struct proto_lock_
         render_text(text, "owner", row->owner);
         render_uint(text, "remaining_ms", row->remaining_ms);
         render_uint(text, "delay_remaining_ms", row->delay_remaining_ms);
+        if (version >= 3) {
+            render_uint(text, "token", row->token);
+            render_uint(text, "min_hold_remaining_ms", row->min_hold_remaining_ms);
+            render_age(text, "held_ms", row->held);
+            render_age(text, "waited_ms", row->waited);
+            render_client(text, row->identity, row->address);
+        }
         row_end(text);
     }
     render_string(text, "]");
 }
 
-static void render_session_list(struct proto_buffer *text, const struct proto_session_list_reply *list)
+static void render_session_list(struct proto_buffer *text, uint64_t version, const struct proto_session_list_reply *list)
 {
     render_bool(text, "more", list->more);
     render_word(text, "rows", "[");
@@ -96,6 +134,11 @@ static void render_session_list(struct proto_buffer *text, const struct proto_se
         render_uint(text, "waits_count", row->waits_count);
         render_uint(text, "last_request_id", row->last_request_id);
         render_uint(text, "ack_floor", row->ack_floor);
+        if (version >= 3) {
+            render_age(text, "held_ms", row->held);
+            render_age(text, "waited_ms", row->waited);
+            render_client(text, row->identity, row->address);
+        }
         row_end(text);
     }
     render_string(text, "]");
@@ -109,7 +152,7 @@ static void render_access(struct proto_buffer *text, const struct proto_access_r
     render_optional(text, "observed", access->has_observed, access->observed);
 }
 
-static void render_identity_list(struct proto_buffer *text, const struct proto_identity_list_reply *list)
+static void render_identity_list(struct proto_buffer *text, uint64_t version, const struct proto_identity_list_reply *list)
 {
     render_bool(text, "more", list->more);
     render_word(text, "rows", "[");
@@ -122,6 +165,10 @@ static void render_identity_list(struct proto_buffer *text, const struct proto_i
         render_uint(text, "waits_count", row->waits_count);
         render_uint(text, "password_id", row->password_id);
         render_uint(text, "old_remaining_ms", row->old_remaining_ms);
+        if (version >= 3) {
+            render_uint(text, "closed_count", row->closed_count);
+            render_uint(text, "bytes_count", row->bytes_count);
+        }
         row_end(text);
     }
     render_string(text, "]");
@@ -201,6 +248,16 @@ static void render_grant(struct proto_buffer *text, const struct proto_grant_rep
     render_uint(text, "deadline_ms", grant->deadline.ms);
 }
 
+static void render_request_status(struct proto_buffer *text, uint64_t version, const struct proto_request_reply *request)
+{
+    render_word(text, "request_status", proto_status_name((uint64_t)request->status));
+    render_uint(text, "token", request->token);
+    render_uint(text, "fence", request->fence);
+    if (version >= 3) {
+        render_uint(text, "ahead", request->ahead);
+    }
+}
+
 static void render_done(struct proto_buffer *text, uint64_t version, const struct proto_reply *reply)
 {
     switch ((int)reply->kind) {
@@ -220,25 +277,23 @@ static void render_done(struct proto_buffer *text, uint64_t version, const struc
         render_uint(text, "count", reply->body.count.count);
         break;
     case PROTO_LOCK_GET:
-        render_lock(text, &reply->body.lock);
+        render_lock(text, version, &reply->body.lock);
         break;
     case PROTO_LOCK_LIST:
-        render_lock_list(text, &reply->body.lock_list);
+        render_lock_list(text, version, &reply->body.lock_list);
         break;
     case PROTO_SESSION_GET:
     case PROTO_SESSION_LIST:
-        render_session_list(text, &reply->body.session_list);
+        render_session_list(text, version, &reply->body.session_list);
         break;
     case PROTO_ACCESS_GET:
         render_access(text, &reply->body.access);
         break;
     case PROTO_IDENTITY_LIST:
-        render_identity_list(text, &reply->body.identity_list);
+        render_identity_list(text, version, &reply->body.identity_list);
         break;
     case PROTO_REQUEST_GET:
-        render_word(text, "request_status", proto_status_name((uint64_t)reply->body.request.status));
-        render_uint(text, "token", reply->body.request.token);
-        render_uint(text, "fence", reply->body.request.fence);
+        render_request_status(text, version, &reply->body.request);
         break;
     case PROTO_CLUSTER_UPGRADE:
         render_uint(text, "level", reply->body.upgrade.level);
@@ -278,7 +333,7 @@ void render_reply_body(struct proto_buffer *text, uint64_t version, const struct
     } else if (reply->status == PROTO_STATUS_OK) {
         render_done(text, version, reply);
     } else if (reply->status == PROTO_STATUS_HELD) {
-        render_holder(text, &reply->body.holder);
+        render_holder(text, version, &reply->body.holder);
     } else {
         render_refusal(text, &reply->body.refusal);
     }

@@ -85,7 +85,20 @@ static void render_access_request(struct proto_buffer *text, enum proto_kind kin
     }
 }
 
-void render_request_body(struct proto_buffer *text, enum proto_kind kind,
+static void render_version_3(struct proto_buffer *text, enum proto_kind kind, const union proto_request_body *body)
+{
+    if (kind == PROTO_FORCE_RELEASE) {
+        render_bool(text, "opens", body->force_release.opens);
+    } else if (kind == PROTO_LOCK_ACQUIRE) {
+        struct proto_keys keys;
+        proto_acquire_keys(&body->lock_acquire, &keys);
+        render_binary(text, "note", body->lock_acquire.note);
+        render_uint(text, "min_hold_ms", body->lock_acquire.min_hold_ms);
+        render_texts(text, "also", keys.list + 1, keys.count - 1);
+    }
+}
+
+void render_request_body(struct proto_buffer *text, uint64_t version, enum proto_kind kind,
                          const union proto_request_body *body)
 {
     switch ((int)kind) {
@@ -136,5 +149,8 @@ void render_request_body(struct proto_buffer *text, enum proto_kind kind,
     default:
         render_lock_request(text, kind, body);
         render_access_request(text, kind, body);
+    }
+    if (version >= 3) {
+        render_version_3(text, kind, body);
     }
 }

@@ -18,10 +18,14 @@ lockstep_test(fsm_structure SOURCES structure_test.c fixture.c LINK lockstep_fsm
 lockstep_test(fsm_size SOURCES size_test.c fixture.c LINK lockstep_fsm)
 lockstep_test(fsm_load SOURCES load_test.c fixture.c LINK lockstep_fsm TIMEOUT 120)
 lockstep_test(fsm_level SOURCES level_test.c fixture.c LINK lockstep_fsm)
+lockstep_test(fsm_level_3 SOURCES level_3_test.c fixture.c LINK lockstep_fsm)
 lockstep_test(fsm_succession SOURCES succession_test.c fixture.c LINK lockstep_fsm)
 
-# What level 2 does not change holds there, too.
-foreach(rules session lock crowd queue expiry history query agreement snapshot)
-    add_test(NAME fsm_${rules}_level_2 COMMAND ${CMAKE_COMMAND} -E env LOCKSTEP_LEVEL=2 $<TARGET_FILE:test_fsm_${rules}>)
-    lockstep_test_properties(fsm_${rules}_level_2 300 unit)
+# What a later level does not change holds there, too.
+foreach(level 2 3)
+    foreach(rules session lock crowd queue expiry history query agreement snapshot)
+        add_test(NAME fsm_${rules}_level_${level}
+            COMMAND ${CMAKE_COMMAND} -E env LOCKSTEP_LEVEL=${level} $<TARGET_FILE:test_fsm_${rules}>)
+        lockstep_test_properties(fsm_${rules}_level_${level} 300 unit)
+    endforeach()
 endforeach()

@@ -9,12 +9,12 @@ struct proto_bytes bytes_of(const char *text)
     return (struct proto_bytes){.data = (const uint8_t *)text, .size = (uint32_t)strlen(text)};
 }
 
-/* LOCKSTEP_LEVEL=2 runs the same tests at level 2: the rules that it did not change hold there as well. */
+/* LOCKSTEP_LEVEL runs the same tests at a higher level: the rules that it did not change hold there as well. */
 static void raise_level(struct fixture *fixture)
 {
     const char *level = getenv("LOCKSTEP_LEVEL");
-    if (level != NULL && strcmp(level, "2") == 0) {
-        upgrade(fixture, 0);
+    if (level != NULL) {
+        upgrade_to(fixture, (unsigned)strtoul(level, NULL, 10), 0);
     }
 }
 
@@ -57,8 +57,8 @@ void entry_begin(struct fixture *fixture)
 {
     proto_buffer_clear(&fixture->entry);
     struct cluster_time time = {.ms = fixture->time_ms};
-    if (fixture->entry_version == 2) {
-        fsm_entry_begin_2(&fixture->writer, &fixture->entry, time, fixture->token_floor);
+    if (fixture->entry_version >= 2) {
+        fsm_entry_begin_version(&fixture->writer, &fixture->entry, fixture->entry_version, time, fixture->token_floor);
     } else {
         fsm_entry_begin(&fixture->writer, &fixture->entry, time);
     }
@@ -160,14 +160,19 @@ const struct proto_event *event_for(const struct fixture *fixture, const struct 
     return event;
 }
 
-void upgrade(struct fixture *fixture, uint64_t token_floor)
+void upgrade_to(struct fixture *fixture, unsigned level, uint64_t token_floor)
 {
     struct fsm_command command = {.kind = PROTO_CLUSTER_UPGRADE};
-    command.upgrade = (struct fsm_upgrade){.level = 2, .formation_id = 77, .token_floor = token_floor};
-    fixture->entry_version = 2;
+    command.upgrade = (struct fsm_upgrade){.level = level, .formation_id = 77, .token_floor = token_floor};
+    fixture->entry_version = level;
     const struct proto_reply *reply = run(fixture, &command);
     assert_int_equal(reply->status, PROTO_STATUS_OK);
-    assert_int_equal(reply->body.upgrade.level, 2);
+    assert_int_equal(reply->body.upgrade.level, level);
+}
+
+void upgrade(struct fixture *fixture, uint64_t token_floor)
+{
+    upgrade_to(fixture, 2, token_floor);
 }
 
 /* ---- commands ---- */

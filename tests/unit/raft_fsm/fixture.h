@@ -29,7 +29,7 @@ struct fixture {
     struct proto_buffer entry;
     struct fsm_entry_writer writer;
     uint64_t time_ms; /* of the next entry */
-    unsigned entry_version; /* 2 after upgrade(); else 1 */
+    unsigned entry_version; /* the level after upgrade(); else 1 */
     uint64_t token_floor;   /* of the next entries, in version 2 */
     bool unchecked;   /* leave out the invariants: for large states */
     struct proto_rows rows;
@@ -51,6 +51,7 @@ void entry_apply(struct fixture *fixture);
 void at(struct fixture *fixture, uint64_t time_ms);
 /* Raise the feature level to 2. A token floor of 0 keeps the fences as they are. */
 void upgrade(struct fixture *fixture, uint64_t token_floor);
+void upgrade_to(struct fixture *fixture, unsigned level, uint64_t token_floor);
 /* An entry with one command; the reply to it. Not for an acquire that may be queued. */
 const struct proto_reply *run(struct fixture *fixture, const struct fsm_command *command);
 /* The effect number `at` of the last entry. */
