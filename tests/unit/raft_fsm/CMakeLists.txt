@@ -1,6 +1,6 @@
 # The rules of the state machine, one file for each group of them; agreement, crowd and entry take a seed as an argument.
 # For tests of other folders that need a state.
-lockstep_library(lockstep_test_fsm SOURCES fixture.c PUBLIC_LINK lockstep_fsm PkgConfig::cmocka)
+lockstep_library(lockstep_test_fsm SOURCES fixture.c PUBLIC_LINK lockstep_fsm lockstep_test_tools PkgConfig::cmocka)
 
 lockstep_test(fsm_session SOURCES session_test.c fixture.c LINK lockstep_fsm)
 lockstep_test(fsm_lock SOURCES lock_test.c fixture.c LINK lockstep_fsm)

@@ -4,6 +4,8 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "tests/support/random.h"
+
 struct proto_bytes bytes_of(const char *text)
 {
     return (struct proto_bytes){.data = (const uint8_t *)text, .size = (uint32_t)strlen(text)};
@@ -344,12 +346,7 @@ void follow_from_a_snapshot(struct fixture *fixture, size_t slice_bytes)
 
 uint64_t random_next(struct random *random)
 {
-    /* splitmix64: https://prng.di.unimi.it/splitmix64.c states the algorithm. */
-    random->state += UINT64_C(0x9e3779b97f4a7c15);
-    uint64_t z = random->state;
-    z = (z ^ (z >> 30)) * UINT64_C(0xbf58476d1ce4e5b9);
-    z = (z ^ (z >> 27)) * UINT64_C(0x94d049bb133111eb);
-    return z ^ (z >> 31);
+    return random_bits(&random->state);
 }
 
 uint64_t random_below(struct random *random, uint64_t bound)
