@@ -55,6 +55,7 @@ struct fsm_session_view {
     const uint8_t *digest;
     const struct fsm_identity *identity; /* may be NULL */
     uint64_t grants_count;
+    struct proto_bytes owner;
 };
 /* The session with `id`; if that is 0, the one with `digest`, which may be NULL. */
 struct fsm_session_view fsm_session_view(const struct fsm *fsm, uint64_t id, const uint8_t *digest);

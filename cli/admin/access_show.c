@@ -5,7 +5,7 @@
 
 #include "cli/admin/access_command.h"
 
-enum { COUNTS = PROTO_QUOTA_WAITS + 1, COLUMNS = 2 + PROTO_QUOTAS_COUNT + 1, CELL_BYTES = 80 };
+enum { COUNTS = PROTO_QUOTA_WAITS + 1, SHOWN = PROTO_QUOTA_BYTES, COLUMNS = 2 + SHOWN + 1, CELL_BYTES = 80 };
 
 struct usage {
     const struct lockstep_identity_row *row;
@@ -31,10 +31,10 @@ static struct usage usage_of(const struct rules *rules, const struct lockstep_id
 static json_t *json_of(const struct usage *usage)
 {
     static const char *const used_names[COUNTS] = {"sessions", "locks", "waits"};
-    static const char *const max_names[PROTO_QUOTAS_COUNT] = {"sessions_max", "locks_max", "waits_max",
+    static const char *const max_names[SHOWN] = {"sessions_max", "locks_max", "waits_max",
                                                               "ttl_max_ms", "rate_max"};
     json_t *object = json_pack("{s:s, s:s?}", "identity", usage->row->identity, "section", usage->section);
-    for (unsigned i = 0; i < PROTO_QUOTAS_COUNT; i++) {
+    for (unsigned i = 0; i < SHOWN; i++) {
         uint64_t max = usage->quotas.max[i];
         if (i < COUNTS) {
             cli_json_set(object, used_names[i], json_integer((json_int_t)usage->used[i]));
@@ -48,11 +48,11 @@ static json_t *json_of(const struct usage *usage)
 
 static void add_row(struct cli_table *table, const struct usage *usage)
 {
-    char texts[PROTO_QUOTAS_COUNT][CELL_BYTES];
+    char texts[SHOWN][CELL_BYTES];
     char password[CELL_BYTES];
     char text[32];
     const char *cells[COLUMNS] = {usage->row->identity, usage->section == NULL ? "-" : usage->section};
-    for (unsigned i = 0; i < PROTO_QUOTAS_COUNT; i++) {
+    for (unsigned i = 0; i < SHOWN; i++) {
         const char *max = access_quota_text(&usage->quotas, i, text);
         if (i >= COUNTS) {
             (void)snprintf(texts[i], CELL_BYTES, "%s", max);

@@ -96,6 +96,24 @@ groups:
           summary: "Clients of {{ $labels.job }} renew their sessions shortly before they expire."
           runbook_url: file:///usr/share/doc/lockstep/monitoring.md#locksteplaterenewals
 
+      - alert: LockstepLongHold
+        expr: max by (job) (lockstep_oldest_hold_seconds) > 24 * 3600
+        for: 10m
+        labels:
+          severity: info
+        annotations:
+          summary: "A lock of {{ $labels.job }} has been held for {{ $value | humanizeDuration }}."
+          runbook_url: file:///usr/share/doc/lockstep/monitoring.md#locksteplonghold
+
+      - alert: LockstepLongWait
+        expr: max by (job) (lockstep_oldest_wait_seconds) > 3600
+        for: 10m
+        labels:
+          severity: info
+        annotations:
+          summary: "A request to {{ $labels.job }} has waited for {{ $value | humanizeDuration }}."
+          runbook_url: file:///usr/share/doc/lockstep/monitoring.md#locksteplongwait
+
       - alert: LockstepRequestsRefused
         expr: |
           sum by (job, reason) (rate(lockstep_refused_total{

@@ -7,13 +7,14 @@
 
 #include "common/assert.h"
 #include "node/core/core_state.h"
+#include "node/core/queries/addresses.h"
 #include "raft_fsm/observer.h"
 
 /* The fields, and the memory of their texts. */
 struct line {
     struct logger_field fields[LOGGER_FIELDS_MAX];
     size_t count;
-    char texts[2048];
+    char texts[2048 + PROTO_KEYS_MAX * (PROTO_KEY_BYTES_MAX + 1)];
     size_t texts_bytes;
 };
 
@@ -53,15 +54,34 @@ static void add_rules(struct line *line, const struct proto_access_apply *apply)
     add(line, LOGGER_FLAG("observe", apply->observe));
 }
 
+/* As also_1, also_2, ...: a key can contain any separator. */
+static void add_further_keys(struct line *line, const struct proto_lock_acquire *acquire)
+{
+    static const char *const names[PROTO_KEYS_MAX] = {
+        "key",    "also_1", "also_2",  "also_3",  "also_4",  "also_5",  "also_6",  "also_7",
+        "also_8", "also_9", "also_10", "also_11", "also_12", "also_13", "also_14", "also_15"};
+    struct proto_keys keys;
+    proto_acquire_keys(acquire, &keys);
+    for (uint32_t i = 1; i < keys.count; i++) {
+        add_bytes(line, names[i], keys.list[i]);
+    }
+}
+
 static void add_arguments(struct line *line, const struct request *request)
 {
     static const char *const changes[PROTO_MEMBER_CHANGES] = {"replace", "add", "remove", "move"};
     const union proto_request_body *body = &request->message.body;
     add_bytes(line, "key", request_key(request));
     switch (request->message.kind) {
+    case PROTO_LOCK_ACQUIRE:
+        add_further_keys(line, &body->lock_acquire);
+        break;
     case PROTO_FORCE_RELEASE:
         add(line, LOGGER_NUMBER("token", body->force_release.token));
         add_bytes(line, "reason", body->force_release.reason);
+        if (body->force_release.opens) {
+            add(line, LOGGER_FLAG("opens", true));
+        }
         break;
     case PROTO_SESSION_KILL:
         add(line, LOGGER_NUMBER("session", body->session_kill.session_id));
@@ -147,6 +167,22 @@ static bool is_rejection(enum proto_status status)
            status == PROTO_STATUS_STATE_FULL;
 }
 
+/* Who lost the lock: the first of `lost` holders. The session may have ended in the same entry. */
+static void add_loser(struct line *line, struct core *core, const struct proto_reply *reply)
+{
+    uint64_t session_id = core->dispatch.forced.session_id;
+    add(line, LOGGER_NUMBER("lost", reply->body.count.count));
+    if (core->dispatch.forced.token == 0) {
+        return;
+    }
+    struct fsm_session_view session = fsm_session_view(core->fsm, session_id, NULL);
+    add(line, LOGGER_NUMBER("lost_token", core->dispatch.forced.token));
+    add(line, LOGGER_NUMBER("lost_session", session_id));
+    add_bytes(line, "lost_owner", session.owner);
+    add_bytes(line, "lost_identity", proto_text(session.identity == NULL ? "" : session.identity->name));
+    add_bytes(line, "lost_peer", addresses_of_session(core, session_id));
+}
+
 void audit_answer(struct core *core, const struct request *request, const struct proto_reply *reply)
 {
     if (core->options.audit == CORE_AUDIT_OFF) {
@@ -165,6 +201,8 @@ void audit_answer(struct core *core, const struct request *request, const struct
     add(&line, LOGGER_TEXT("result", proto_status_name(reply->status)));
     if (!done) {
         add_bytes(&line, "detail", reply->body.refusal.detail);
+    } else if (message->kind == PROTO_FORCE_RELEASE) {
+        add_loser(&line, core, reply);
     }
     if (of_admin) {
         write_line(core, "admin_answer", &line);

@@ -134,6 +134,10 @@ static void on_wait_ended(struct core *core, const struct fsm_effect *effect)
 
 static void on_event(struct core *core, const struct fsm_effect *effect)
 {
+    if (effect->event.reason == PROTO_END_FORCED && core->dispatch.forced.token == 0) {
+        core->dispatch.forced.session_id = effect->session_id;
+        core->dispatch.forced.token = effect->event.token;
+    }
     struct core_connection *connection = session_route_find(core, effect->session_id);
     if (connection != NULL) {
         answer_event(core, connection, &effect->event);
@@ -150,6 +154,7 @@ void dispatch_effects(struct core *core, struct proposed_entry *entry, const str
         switch (effect->kind) {
         case FSM_REPLY:
             on_reply(core, entry, effect);
+            core->dispatch.forced.token = 0;
             break;
         case FSM_QUEUED:
             on_queued(core, entry, effect);

@@ -9,6 +9,9 @@
 
 struct dispatch {
     struct core_table waits; /* struct request by session and request id */
+    struct { /* for the audit log: the first grant that the force-release being answered has ended */
+        uint64_t session_id, token;
+    } forced;
 };
 
 /* `entry`: our proposal that was applied, or NULL. Afterwards each of its requests is answered or waits. */

@@ -48,14 +48,17 @@ uint64_t formation_member_level_max(const struct core *core, unsigned member)
 
 /* ---- a new cluster ---- */
 
-/* The highest level that all members support. @return false if one of them has not said yet. */
-static bool common_level(struct core *core, uint64_t *ret_level)
+/* The highest level that all members support, except those in `skip`. @return false if one of them has not said yet. */
+static bool common_level(struct core *core, const uint64_t *skip, uint32_t skip_count, uint64_t *ret_level)
 {
     bool all_known = true;
     *ret_level = FSM_LEVEL_MAX;
     core->replica.status(core->replica.ctx, &core->status);
     for (unsigned i = 0; i < core->status.members_count; i++) {
         uint64_t level = core->status.members[i].feature_level_max;
+        if (is_in_list(core->status.members[i].member.node_id, skip, skip_count)) {
+            continue;
+        }
         all_known = all_known && level != 0;
         if (level != 0 && level < *ret_level) {
             *ret_level = level;
@@ -93,7 +96,7 @@ bool formation_run(struct core *core, struct local_time now)
         formation->since = now;
     }
     uint64_t level = 0;
-    if (!common_level(core, &level) && now.ms < formation->since.ms + PATIENCE_MS) {
+    if (!common_level(core, NULL, 0, &level) && now.ms < formation->since.ms + PATIENCE_MS) {
         return false;
     }
     if (level >= 2) {
@@ -149,13 +152,23 @@ static bool admit_at_level(struct core *core, struct request *request)
     return feature == NULL || refuse(core, request, "%s needs feature level 3: run `lockstep cluster upgrade`", feature);
 }
 
+/* The highest that all members support. If that would change nothing, this node's: the rejection
+ * then names the member that is behind. */
+static uint64_t default_level(struct core *core, const struct proto_cluster_upgrade *upgrade)
+{
+    uint64_t level = 0;
+    (void)common_level(core, upgrade->skip, upgrade->skip_count, &level); /* an unknown one is rejected later */
+    bool changes = level > fsm_level(core->fsm) || (level >= 2 && upgrade->raise_fences);
+    return changes ? level : FSM_LEVEL_MAX;
+}
+
 bool formation_admit_upgrade(struct core *core, struct request *request)
 {
     struct proto_cluster_upgrade *upgrade = &request->message.body.cluster_upgrade;
     if (request->message.kind != PROTO_CLUSTER_UPGRADE) {
         return admit_at_level(core, request);
     }
-    uint64_t level = upgrade->level == 0 ? FSM_LEVEL_MAX : upgrade->level;
+    uint64_t level = upgrade->level == 0 ? default_level(core, upgrade) : upgrade->level;
     if (level < 2) { /* no entry can say that */
         return refuse(core, request, "level 1 is no upgrade; allowed are 2..%d", FSM_LEVEL_MAX);
     }

@@ -48,6 +48,7 @@
     X(locks_held, GAUGE, NONE, NUMBER,                                                             \
       "Current grants. A shared lock counts once for each holder.")                                \
     X(waiters, GAUGE, NONE, NUMBER, "Requests in the queues of all locks.")                        \
+    X(oldest_hold_seconds, GAUGE, NONE, LONG, "Age of the oldest grant, up to a second more.")     \
     X(oldest_wait_seconds, GAUGE, NONE, LONG, "Age of the oldest request in any queue.")           \
     X(wait_duration_seconds, HISTOGRAM, NONE, LONG,                                                \
       "Time that a request spent in a queue, whether or not it got the lock.")                     \

@@ -5,11 +5,6 @@
 #include <string.h>
 #include <strings.h>
 
-struct wanted_pattern {
-    enum rules_verb verb;
-    struct proto_bytes text;
-};
-
 const char *rules_verb_name(enum rules_verb verb)
 {
     static const char *const names[RULES_VERBS] = {"read", "lock", "break"};
@@ -17,33 +12,26 @@ const char *rules_verb_name(enum rules_verb verb)
 }
 
 /* As strcmp(). */
-static int compare_text(struct proto_bytes left, const char *right)
+static int compare_bytes(struct proto_bytes left, struct proto_bytes right)
 {
-    size_t size = strlen(right);
-    size_t common = left.size < size ? left.size : size;
-    int order = common == 0 ? 0 : memcmp(left.data, right, common);
-    return order != 0 ? order : (left.size > size) - (left.size < size);
-}
-
-static int compare_wanted(const void *key, const void *element)
-{
-    const struct wanted_pattern *wanted = key;
-    const struct rules_pattern *pattern = element;
-    int order = (int)wanted->verb - (int)pattern->verb;
-    return order != 0 ? order : compare_text(wanted->text, pattern->text);
+    size_t common = left.size < right.size ? left.size : right.size;
+    int order = common == 0 ? 0 : memcmp(left.data, right.data, common);
+    return order != 0 ? order : (left.size > right.size) - (left.size < right.size);
 }
 
 int rules_pattern_compare(const void *left, const void *right)
 {
-    const struct rules_pattern *pattern = left;
-    struct wanted_pattern wanted = {pattern->verb, proto_text(pattern->text)};
-    return compare_wanted(&wanted, right);
+    const struct rules_pattern *one = left;
+    const struct rules_pattern *other = right;
+    int order = (int)one->verb - (int)other->verb;
+    order = order != 0 ? order : compare_bytes(one->key, other->key);
+    return order != 0 ? order : (int)one->is_prefix - (int)other->is_prefix;
 }
 
 static int compare_identity(const void *key, const void *element)
 {
     const struct rules_identity *identity = element;
-    return compare_text(*(const struct proto_bytes *)key, identity->name);
+    return compare_bytes(*(const struct proto_bytes *)key, proto_text(identity->name));
 }
 
 const struct rules_identity *rules_find_identity(const struct rules *rules, struct proto_bytes name)
@@ -62,25 +50,25 @@ const struct rules_section *rules_find_section(const struct rules *rules, const 
     return NULL;
 }
 
-static const struct rules_pattern *find_pattern(const struct rules_section *section,
-                                                enum rules_verb verb, struct proto_bytes text)
+static const struct rules_pattern *find_pattern(const struct rules_section *section, enum rules_verb verb,
+                                                struct proto_bytes key, bool is_prefix)
 {
-    struct wanted_pattern wanted = {verb, text};
+    struct rules_pattern wanted = {.key = key, .is_prefix = is_prefix, .verb = verb};
     return bsearch(&wanted, section->patterns, section->patterns_count, sizeof section->patterns[0],
-                   compare_wanted);
+                   rules_pattern_compare);
 }
 
-/* R2 */
+/* R2, R4 */
 static const struct rules_pattern *match_verb(const struct rules_section *section, enum rules_verb verb,
                                               struct proto_bytes key, bool is_prefix)
 {
-    const struct rules_pattern *found = find_pattern(section, verb, proto_text("*"));
-    for (uint32_t size = 1; found == NULL && size <= key.size; size++) {
-        if (key.data[size - 1] == '/' || (size == key.size && !is_prefix)) {
-            found = find_pattern(section, verb, (struct proto_bytes){key.data, size});
+    const struct rules_pattern *found = NULL;
+    for (uint32_t size = 0; found == NULL && size <= key.size; size++) {
+        if (size == 0 || key.data[size - 1] == '/' || section->has_any_prefix) {
+            found = find_pattern(section, verb, (struct proto_bytes){key.data, size}, true);
         }
     }
-    return found;
+    return found != NULL || is_prefix ? found : find_pattern(section, verb, key, false);
 }
 
 const struct rules_pattern *rules_match(const struct rules_section *section, enum rules_verb verb,

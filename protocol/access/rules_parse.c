@@ -9,6 +9,7 @@
 
 #include "common/text/duration.h"
 #include "common/text/guess.h"
+#include "common/text/percent.h"
 #include "protocol/access/access_rules.h"
 #include "protocol/decode.h"
 
@@ -26,6 +27,7 @@ struct parser {
     bool has_identity;
     unsigned setting; /* of the line before */
     size_t patterns_count;
+    size_t keys_bytes;
     char *why;
 };
 
@@ -111,15 +113,49 @@ static bool add_identity(struct parser *parser, char *word)
     return true;
 }
 
+static bool is_plain(char byte)
+{
+    return proto_key_is_plain((struct proto_bytes){(const uint8_t *)&byte, 1});
+}
+
+/* access_rules R4. @param size  of the word without a final * */
+static bool decode_pattern(struct parser *parser, const char *word, size_t size, struct proto_bytes *ret_key)
+{
+    uint8_t *key = parser->rules->keys + parser->keys_bytes;
+    uint32_t count = 0;
+    for (size_t at = 0; at < size; count++) {
+        if (is_plain(word[at])) {
+            key[count] = (uint8_t)word[at++];
+        } else if (text_percent_read(word + at, &key[count])) {
+            parser->rules->level = 3;
+            at += TEXT_PERCENT_BYTES;
+        } else {
+            return fail(parser,
+                        "invalid pattern \"%.60s\" at byte %zu: write it as %%%02X. Allowed are A-Z a-z 0-9 "
+                        ". _ : / @ -, %%XX for any other byte, and * at the end",
+                        word, at + 1, (unsigned)(uint8_t)word[at]);
+        }
+    }
+    *ret_key = (struct proto_bytes){key, count};
+    parser->keys_bytes += count;
+    return count == 0 || proto_key_valid(*ret_key) ||
+           fail(parser, "invalid pattern \"%.60s\"; a key has up to 256 bytes of UTF-8 without control characters",
+                word);
+}
+
 static bool add_pattern(struct parser *parser, const char *word, enum rules_verb verb)
 {
-    if (strcmp(word, "*") != 0 && !(proto_key_valid(proto_text(word)) && proto_key_is_plain(proto_text(word)))) {
-        return fail(parser,
-                    "invalid pattern \"%.60s\"; allowed are a key (up to 256 of A-Z a-z 0-9 . _ : / @ -), "
-                    "a prefix that ends with /, and * alone",
-                    word);
+    size_t size = strlen(word);
+    bool has_star = word[size - 1] == '*';
+    struct rules_pattern pattern = {.text = word, .is_prefix = has_star || word[size - 1] == '/', .verb = verb};
+    if (!decode_pattern(parser, word, size - has_star, &pattern.key)) {
+        return false;
     }
-    parser->rules->patterns[parser->patterns_count++] = (struct rules_pattern){word, verb};
+    if (has_star && size > 1) {
+        parser->rules->level = 3;
+        parser->section->has_any_prefix = true;
+    }
+    parser->rules->patterns[parser->patterns_count++] = pattern;
     parser->section->patterns_count++;
     parser->section->locks |= verb == RULES_LOCK;
     return true;
@@ -142,6 +178,22 @@ static bool add_words(struct parser *parser, char *value)
     return true;
 }
 
+/* A number, and perhaps a unit. */
+static bool read_size(const char *text, uint64_t max, uint64_t *ret_bytes)
+{
+    static const char *const units[] = {"B", "KiB", "MiB", "GiB", "TiB"};
+    size_t digits = strspn(text, "0123456789");
+    const char *name = text + digits + strspn(text + digits, " ");
+    uint64_t count = strtoull(text, NULL, 10);
+    for (unsigned i = 0; digits > 0 && i < sizeof units / sizeof units[0]; i++) {
+        if ((*name == '\0' || strcasecmp(name, units[i]) == 0) && count <= max >> 10 * i) {
+            *ret_bytes = count << 10 * i;
+            return true;
+        }
+    }
+    return false;
+}
+
 static bool set_quota(struct parser *parser, unsigned quota, char *value)
 {
     const struct proto_quota_row *row = proto_quota_row(quota);
@@ -154,6 +206,11 @@ static bool set_quota(struct parser *parser, unsigned quota, char *value)
     if (quota == PROTO_QUOTA_TTL) {
         return (text_duration(value, max) && *max >= row->min && *max <= row->max) ||
                fail(parser, "%s is \"%.40s\"; allowed are 100ms..24h, with a unit", row->name, value);
+    }
+    if (quota == PROTO_QUOTA_BYTES) {
+        parser->rules->level = 3;
+        return read_size(value, row->max, max) ||
+               fail(parser, "%s is \"%.40s\"; allowed are 0..1TiB, in B, KiB, MiB, GiB or TiB", row->name, value);
     }
     *max = strtoull(value, NULL, 10);
     bool is_number = value[0] != '\0' && value[strspn(value, "0123456789")] == '\0';
@@ -186,7 +243,7 @@ static bool find_setting(struct parser *parser, const char *name)
     }
     return fail(parser,
                 "unknown setting \"%.40s\"; allowed are identity, read, lock, break, sessions-max, "
-                "locks-max, waits-max, ttl-max and rate-max",
+                "locks-max, waits-max, ttl-max, rate-max and bytes-max",
                 name);
 }
 
@@ -242,11 +299,27 @@ static bool continues_list(const struct parser *parser, const char *line)
         return false;
     }
     for (unsigned setting = 0; setting < SETTING_NONE; setting++) {
-        if (strlen(setting_name(setting)) == word && strncasecmp(line, setting_name(setting), word) == 0) {
+        /* In a stored file, "bytes-max:1" is a key: that setting came later. */
+        if (setting != SETTING_QUOTAS + PROTO_QUOTA_BYTES && strlen(setting_name(setting)) == word &&
+            strncasecmp(line, setting_name(setting), word) == 0) {
             return false;
         }
     }
     return true;
+}
+
+static bool is_ambiguous(const struct parser *parser, const char *line)
+{
+    size_t word = strcspn(line, ":");
+    if (!parser->rules->file.indented || line[word] != ':' || strchr(" \t", line[word + 1]) != NULL) {
+        return false;
+    }
+    for (enum rules_verb verb = RULES_READ; verb < RULES_VERBS; verb++) {
+        if (strlen(rules_verb_name(verb)) == word && strncasecmp(line, rules_verb_name(verb), word) == 0) {
+            return true;
+        }
+    }
+    return false;
 }
 
 static bool parse_line(struct parser *parser, char *line)
@@ -262,6 +335,9 @@ static bool parse_line(struct parser *parser, char *line)
     }
     if (parser->section == NULL) {
         return fail(parser, "expected a section, such as [web], on a line of its own");
+    }
+    if (parser->rules->ambiguous_line == 0 && is_ambiguous(parser, line)) {
+        parser->rules->ambiguous_line = parser->rules->file.line;
     }
     if (continues_list(parser, line)) {
         return add_words(parser, line);
@@ -289,8 +365,10 @@ struct rules *rules_parse(struct proto_bytes file, char why[RULES_WHY_BYTES])
         return NULL;
     }
     rules->patterns = calloc(file.size / 2 + 1, sizeof *rules->patterns); /* a byte and a separator each */
+    rules->keys = malloc(file.size + 1); /* each has a byte of the file */
+    rules->level = 2;
     struct parser parser = {.rules = rules, .setting = SETTING_NONE, .why = why};
-    bool valid = rules->patterns != NULL && ini_copy(&rules->file, file.data, file.size, why);
+    bool valid = rules->patterns != NULL && rules->keys != NULL && ini_copy(&rules->file, file.data, file.size, why);
     for (char *line; valid && (line = ini_next(&rules->file)) != NULL;) {
         valid = parse_line(&parser, line);
     }
@@ -301,11 +379,26 @@ struct rules *rules_parse(struct proto_bytes file, char why[RULES_WHY_BYTES])
     return rules;
 }
 
+struct rules *rules_parse_new(struct proto_bytes file, char why[RULES_WHY_BYTES])
+{
+    struct rules *rules = rules_parse(file, why);
+    if (rules == NULL || rules->ambiguous_line == 0) {
+        return rules;
+    }
+    (void)snprintf(why, RULES_WHY_BYTES,
+                   "line %u: this could be a setting or a key. For a setting, write = instead of the colon; "
+                   "for a key, write the colon as %%3A",
+                   rules->ambiguous_line);
+    rules_free(rules);
+    return NULL;
+}
+
 void rules_free(struct rules *rules)
 {
     if (rules != NULL) {
         ini_done(&rules->file);
         free(rules->patterns);
+        free(rules->keys);
         free(rules);
     }
 }

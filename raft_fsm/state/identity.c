@@ -219,7 +219,7 @@ struct fsm_session_view fsm_session_view(const struct fsm *fsm, uint64_t id, con
         return (struct fsm_session_view){0};
     }
     return (struct fsm_session_view){session->id, session->ttl_ms, session->digest, session->identity,
-                                     session->grants_count};
+                                     session->grants_count, {session->owner, session->owner_bytes}};
 }
 
 static struct proto_identity_row row_of(const struct fsm_identity *identity, uint64_t time_ms)

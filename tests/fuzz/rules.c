@@ -12,7 +12,8 @@ static void check_section(const struct rules_section *section)
 {
     for (size_t i = 0; i < section->patterns_count; i++) {
         const struct rules_pattern *pattern = &section->patterns[i];
-        LOCKSTEP_ASSERT(rules_match(section, pattern->verb, proto_text(pattern->text), false) != NULL);
+        LOCKSTEP_ASSERT(rules_match(section, pattern->verb, pattern->key, pattern->is_prefix) != NULL);
+        LOCKSTEP_ASSERT(proto_key_valid_bytes(pattern->key) == pattern->key.size);
     }
 }
 
@@ -39,7 +40,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     for (size_t i = 0; i < rules->sections_count; i++) {
         check_section(&rules->sections[i]);
     }
-    LOCKSTEP_ASSERT(!table.failed && fsm_access_table_valid((struct proto_bytes){table.data, (uint32_t)table.size}));
+    unsigned level = fsm_access_table_level((struct proto_bytes){table.data, (uint32_t)table.size});
+    LOCKSTEP_ASSERT(!table.failed && level != 0 && level <= rules->level);
     proto_buffer_done(&table);
     rules_free(rules);
     return 0;

@@ -140,7 +140,7 @@ static void draw_admin_command(struct world *world, struct fsm_command *command)
     }
     command->kind = PROTO_FORCE_RELEASE;
     uint64_t token = draw(world, 2) == 0 ? 0 : judge_some_token(world->judge, draw(world, 1u << 30));
-    command->body.force_release = (struct proto_force_release){draw_key(world), token, why};
+    command->body.force_release = (struct proto_force_release){draw_key(world), token, why, false};
 }
 
 static void draw_command(struct world *world, unsigned at)

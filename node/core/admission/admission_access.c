@@ -9,9 +9,15 @@ static bool add_table(struct core *core, struct request *request)
 {
     struct proto_access_apply *apply = &request->message.body.access_apply;
     char why[RULES_WHY_BYTES];
-    struct rules *rules = rules_parse(apply->rules, why);
+    struct rules *rules = rules_parse_new(apply->rules, why);
     if (rules == NULL) {
         request_refuse(core, request, PROTO_STATUS_INVALID, why, 0);
+        return false;
+    }
+    if (rules->level > fsm_level(core->fsm)) {
+        rules_free(rules);
+        request_refuse(core, request, PROTO_STATUS_UNSUPPORTED,
+                       "bytes-max, %XX and a prefix with * need feature level 3: run `lockstep cluster upgrade`", 0);
         return false;
     }
     struct proto_buffer table;
@@ -23,11 +29,6 @@ static bool add_table(struct core *core, struct request *request)
     rules_free(rules);
     request->table = table.data;
     apply->table = (struct proto_bytes){table.data, (uint32_t)table.size};
-    if (fsm_access_table_level(apply->table) > fsm_level(core->fsm)) {
-        request_refuse(core, request, PROTO_STATUS_UNSUPPORTED,
-                       "bytes-max needs feature level 3: run `lockstep cluster upgrade`", 0);
-        return false;
-    }
     return true;
 }
 

@@ -163,6 +163,8 @@ static void explain(const struct request *request, const struct need *need, enum
     enum { SIZE = PROTO_DETAIL_BYTES_MAX, KEY_BYTES = 100 };
     const struct caller *caller = &request->connection->caller;
     const char *operation = proto_operation_find(request->message.kind)->name;
+    /* A long key is cut before a whole character. */
+    struct proto_bytes shown = {need->key.data, need->key.size < KEY_BYTES ? need->key.size : KEY_BYTES};
     if (!is_authenticated(caller)) {
         explain_identity(caller, why, SIZE);
     } else if (need->kind == NEEDS_ADMINISTRATOR) {
@@ -176,7 +178,7 @@ static void explain(const struct request *request, const struct need *need, enum
         (void)snprintf(why, SIZE, "[%s] in the access rules may not %s %s%.*s", caller->listed[slot]->section->name,
                        rules_verb_name(need->verb),
                        !need->is_prefix ? "" : need->key.size > 0 ? "all keys that begin with " : "all keys (*)",
-                       (int)(need->key.size < KEY_BYTES ? need->key.size : KEY_BYTES), need->key.data);
+                       (int)proto_key_valid_bytes(shown), shown.data);
     }
 }
 

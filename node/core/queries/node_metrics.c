@@ -97,11 +97,15 @@ static void measure_quotas(struct core *core, struct metrics *metrics)
     for (size_t i = 0; rules != NULL && i < rules->identities_count; i++) {
         const struct fsm_identity *identity = fsm_identity_find(core->fsm, proto_text(rules->identities[i].name));
         int64_t *fullest = &thousandths[rules->identities[i].section - rules->sections];
-        for (unsigned quota = 0; identity != NULL && quota <= PROTO_QUOTA_WAITS; quota++) {
-            const uint64_t used[] = {identity->sessions_count, identity->grants_count + identity->waits_count,
-                                     identity->waits_count};
+        for (unsigned quota = 0; identity != NULL && quota < PROTO_QUOTAS_COUNT; quota++) {
+            const uint64_t used[PROTO_QUOTAS_COUNT] = {
+                [PROTO_QUOTA_SESSIONS] = identity->sessions_count,
+                [PROTO_QUOTA_LOCKS] = identity->grants_count + identity->waits_count + identity->closed_count,
+                [PROTO_QUOTA_WAITS] = identity->waits_count,
+                [PROTO_QUOTA_BYTES] = identity->bytes_count};
+            bool counts = quota != PROTO_QUOTA_TTL && quota != PROTO_QUOTA_RATE;
             uint64_t max = identity->quotas.max[quota];
-            if (max != 0 && max != PROTO_UNLIMITED && (int64_t)(used[quota] * 1000 / max) > *fullest) {
+            if (counts && max != 0 && max != PROTO_UNLIMITED && (int64_t)(used[quota] * 1000 / max) > *fullest) {
                 *fullest = (int64_t)(used[quota] * 1000 / max);
             }
         }
@@ -125,6 +129,7 @@ static void measure_state(struct core *core, struct metrics *metrics)
     metrics->keys[0] = (int64_t)counts.locks;
     metrics->locks_held[0] = (int64_t)counts.grants;
     metrics->waiters[0] = (int64_t)counts.waiters;
+    metrics->oldest_hold_seconds[0] = (int64_t)fsm_oldest_hold_ms(core->fsm);
     metrics->oldest_wait_seconds[0] = (int64_t)fsm_oldest_wait_ms(core->fsm);
     metrics->sessions[0] = (int64_t)counts.sessions;
 }

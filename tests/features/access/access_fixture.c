@@ -3,7 +3,7 @@
 
 #include <stdlib.h>
 
-int access_setup(void **state)
+static int setup_at(void **state, unsigned level)
 {
     struct core_options options;
     core_options_init(&options);
@@ -12,10 +12,10 @@ int access_setup(void **state)
     options.fence_above = 1000;
     options.renew_delay_ms = 0;
     struct harness *h = harness_create(&options);
-    h->level_max = 2;
+    h->level_max = level;
     harness_lead(h);
     harness_settle(h);
-    assert_int_equal(fsm_level(h->core->fsm), 2);
+    assert_int_equal(fsm_level(h->core->fsm), level);
     struct user *admin = malloc(sizeof *admin);
     if (admin == NULL) {
         return -1;
@@ -23,6 +23,16 @@ int access_setup(void **state)
     *admin = user_connect(h, "uri:admin", "");
     *state = admin;
     return 0;
+}
+
+int access_setup(void **state)
+{
+    return setup_at(state, FSM_LEVEL_MAX);
+}
+
+int access_setup_at_level_2(void **state)
+{
+    return setup_at(state, 2);
 }
 
 int access_teardown(void **state)
@@ -37,7 +47,7 @@ int access_teardown(void **state)
 struct user user_connect(struct harness *h, const char *names, const char *password)
 {
     uint64_t connection = harness_connect_silent(h);
-    struct proto_hello_request hello = {.version_min = 1, .version_max = 2, .password = proto_text(password)};
+    struct proto_hello_request hello = {.version_min = 1, .version_max = PROTO_VERSION_MAX, .password = proto_text(password)};
     struct proto_hello_reply reply;
     if (names != NULL) {
         core_connection_secured(h->core, connection, names);

@@ -1,4 +1,4 @@
-/* A leading core with TLS at feature level 2, and clients with identities. */
+/* A leading core with TLS, and clients with identities. */
 #ifndef LOCKSTEP_TESTS_FEATURES_ACCESS_ACCESS_FIXTURE_H
 #define LOCKSTEP_TESTS_FEATURES_ACCESS_ACCESS_FIXTURE_H
 
@@ -21,6 +21,7 @@ struct user {
 
 /* The state of a test is the administrator "uri:admin". */
 int access_setup(void **state);
+int access_setup_at_level_2(void **state);
 int access_teardown(void **state);
 #define ACCESS_TEST(name) cmocka_unit_test_setup_teardown(name, access_setup, access_teardown)
 

@@ -47,7 +47,13 @@ static void a_mistake_is_named_with_its_line(void **state)
     assert_rejected("[a]\nidentity = dns:x\n[b]\nidentity = dns:X", "line 4: dns:x is in [a] already");
     assert_rejected("[a]\nidentity = cn:web", "write uri:NAME or dns:NAME");
     assert_rejected("[a]\nidentity = dns:*.example.org", "no wildcards");
-    assert_rejected("[a]\nlock = a/*", "invalid pattern \"a/*\"");
+    assert_rejected("[a]\nlock = a/*/b", "invalid pattern \"a/*/b\" at byte 3: write it as %2A");
+    assert_rejected("[a]\nlock = gr\xC3\xB6\xC3\x9F" "e", "at byte 3: write it as %C3");
+    assert_rejected("[a]\nlock = 100%", "at byte 4: write it as %25");
+    assert_rejected("[a]\nlock = a%0Ab", "without control characters");
+    assert_rejected("[a]\nlock = a%C3*", "UTF-8");
+    assert_rejected("[a]\nbytes-max = 2TiB", "allowed are 0..1TiB");
+    assert_rejected("[a]\nbytes-max = 1MB", "KiB, MiB");
     assert_rejected("[a]\nlock = \x1b[2J", "invalid pattern \"?[2J\"");
     assert_rejected("[a]\nlock = a\n  read b", "line 3: expected [NAME] or SETTING = VALUE");
     assert_rejected("[a]\nlock-max = 1", "did you mean locks-max?");

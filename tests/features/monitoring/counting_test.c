@@ -65,6 +65,7 @@ static void a_wait_is_not_part_of_the_request_duration(void **state)
     scrape(h);
     SHOWS("waiters 2");
     SHOWS("oldest_wait_seconds 0.03");
+    SHOWS("oldest_hold_seconds 0.035");
     harness_turn(h, 70);
     run(h, c, harness_release(1, holder, 2, "k", token));
     scrape(h);
@@ -98,7 +99,7 @@ static void ends_are_counted_by_their_reason(void **state)
     run(h, c, harness_renew(1, late, 2));
     harness_drive(h, 2000);
     struct proto_request force = {.kind = PROTO_FORCE_RELEASE, .id = 7};
-    force.body.force_release = (struct proto_force_release){harness_text("b"), 0, harness_text("x")};
+    force.body.force_release = (struct proto_force_release){harness_text("b"), 0, harness_text("x"), false};
     run(h, c, force);
     struct proto_request kill = {.kind = PROTO_SESSION_KILL, .id = 8};
     kill.body.session_kill = (struct proto_session_kill){killed, harness_text("x")};

@@ -60,7 +60,9 @@ class Monitored(ClusterTest):
                                 (FILES / "prometheus.yml").read_text())
         self.assertEqual(count, config.count("targets"), "it must scrape only our nodes")
         (self.directory / "prometheus.yml").write_text(config.replace("15s", "500ms"))
-        (self.directory / "alerts.yml").write_text(re.sub(r" +for: .*\n", "", RULES))
+        # A test cannot wait for hours: an alert fires at once, and a long time is some seconds.
+        rules = re.sub(r" +for: .*\n", "", RULES)
+        (self.directory / "alerts.yml").write_text(re.sub(r"(_seconds\) >) (24 \* )?3600", r"\1 5", rules))
         self.spawn("prometheus", "prometheus", f"--config.file={self.directory}/prometheus.yml",
                    f"--storage.tsdb.path={self.directory}/tsdb",
                    f"--web.listen-address=127.0.0.1:{self.port}")
@@ -151,6 +153,10 @@ class Alerts(Monitored):
             self.lockstep("cluster", "transfer", str(target.number))
             target.becomes("/leader", 200)
 
+    def hold_and_wait(self):
+        self.hold("stuck", "--ttl=1m")
+        self.spawn("waiter", BIN / "lockstep", "lock", "stuck", "--ttl=1m", "--", "true")
+
     def use_quota(self):
         self.lockstep("acquire", "web", "--ttl=1h", f"--identity={self.tls}/client-web")
 
@@ -192,6 +198,7 @@ class Alerts(Monitored):
     def test_each_alert_fires_from_its_condition(self):
         until(lambda: not self.query("ALERTS"), "a healthy cluster without alerts")
         node, copy = self.nodes[2], self.directory / "copy"
+        self.causes("LongHold LongWait", self.hold_and_wait)
         self.causes("LateRenewals", self.renew_late)
         self.causes("FrequentElections", self.transfer_often)
         self.causes("SlowDisk", lambda: self.slow_down_disk(node))

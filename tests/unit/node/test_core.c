@@ -252,7 +252,8 @@ static void hello_refuses_another_cluster_and_unknown_versions(void **state)
     struct harness *h = *state;
     expect_hello_refused(h, &(struct proto_hello_request){1, 1, 78, harness_text("x"), 0, {0}, 0},
                          PROTO_STATUS_WRONG_CLUSTER);
-    expect_hello_refused(h, &(struct proto_hello_request){3, 9, 77, harness_text("x"), 0, {0}, 0},
+    uint32_t unknown = PROTO_VERSION_MAX + 1;
+    expect_hello_refused(h, &(struct proto_hello_request){unknown, 9, 77, harness_text("x"), 0, {0}, 0},
                          PROTO_STATUS_UNSUPPORTED);
 }
 

@@ -374,11 +374,17 @@ void harness_send_bytes(struct harness *h, uint64_t connection, const void *data
     free(copy);
 }
 
+static uint32_t version_of(struct harness *h, uint64_t connection)
+{
+    uint32_t version = harness_connection(h, connection)->version;
+    return version != 0 ? version : PROTO_VERSION_MAX;
+}
+
 void harness_send(struct harness *h, uint64_t connection, const struct proto_request *request)
 {
     struct proto_buffer body;
     proto_buffer_init(&body, PROTO_RULES_REQUEST_BYTES_MAX);
-    proto_encode_request(&body, PROTO_VERSION_MAX, request);
+    proto_encode_request(&body, version_of(h, connection), request);
     assert_false(body.failed);
     harness_send_bytes(h, connection, body.data, body.size);
     proto_buffer_done(&body);
@@ -406,7 +412,7 @@ bool harness_take(struct harness *h, uint64_t connection, struct proto_incoming 
     if (!take_body(h, connection, &body)) {
         return false;
     }
-    if (!proto_decode_incoming(body, PROTO_VERSION_MAX, &h->rows, ret_incoming, &error)) {
+    if (!proto_decode_incoming(body, version_of(h, connection), &h->rows, ret_incoming, &error)) {
         fail_msg("%s", error.detail);
     }
     return true;
@@ -416,7 +422,13 @@ bool harness_take_hello(struct harness *h, uint64_t connection, struct proto_hel
 {
     struct proto_bytes body;
     struct proto_error error;
-    return take_body(h, connection, &body) && proto_decode_hello_reply(body, ret_hello, &error);
+    if (!take_body(h, connection, &body) || !proto_decode_hello_reply(body, ret_hello, &error)) {
+        return false;
+    }
+    if (ret_hello->status == PROTO_STATUS_OK) {
+        harness_connection(h, connection)->version = (uint32_t)ret_hello->version;
+    }
+    return true;
 }
 
 struct proto_reply harness_expect(struct harness *h, uint64_t connection, uint64_t id,

@@ -21,6 +21,7 @@ enum { HARNESS_CONNECTIONS = 64, HARNESS_ENTRIES = 4096, HARNESS_READS = 256, HA
 struct harness_connection {
     bool held, reads_on; /* its last frame was not taken; it is to be sent again */
     uint64_t id;
+    uint32_t version; /* what the node chose in its hello; 0 before */
     struct proto_buffer out; /* frames not taken yet */
     size_t taken;
     bool closed;

@@ -164,6 +164,32 @@ static void with_a_member_of_the_first_release_a_cluster_is_as_that_had_it(void 
     harness_destroy(h);
 }
 
+static void a_member_of_0_2_keeps_level_and_protocol_at_2(void **state)
+{
+    (void)state;
+    struct harness *h = create(2, UNIX_MS, 0);
+    harness_settle(h);
+    assert_int_equal(hello(h, 0).version, 2); /* that member cannot take a relayed client of version 3 */
+    h->level_max = 3;
+    assert_int_equal(hello(h, 0).version, 3);
+    assert_string_equal(upgrade(h, 0), "");
+    assert_int_equal(fsm_level(h->core->fsm), 3);
+    harness_destroy(h);
+}
+
+static void an_upgrade_to_level_1_is_rejected(void **state)
+{
+    (void)state;
+    struct harness *h = create(1, UNIX_MS, 0);
+    struct proto_request request = {.kind = PROTO_CLUSTER_UPGRADE, .id = 9, .body.cluster_upgrade.level = 1};
+    uint64_t connection = harness_connect(h);
+    harness_send(h, connection, &request);
+    harness_settle(h);
+    (void)harness_expect(h, connection, 9, PROTO_STATUS_UNSUPPORTED);
+    assert_int_equal(h->fatals, 0);
+    harness_destroy(h);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -174,6 +200,8 @@ int main(void)
         cmocka_unit_test(the_setting_stands_in_for_the_clocks),
         cmocka_unit_test(each_new_leader_raises_the_fences),
         cmocka_unit_test(with_a_member_of_the_first_release_a_cluster_is_as_that_had_it),
+        cmocka_unit_test(a_member_of_0_2_keeps_level_and_protocol_at_2),
+        cmocka_unit_test(an_upgrade_to_level_1_is_rejected),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
