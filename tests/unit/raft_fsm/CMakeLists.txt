@@ -15,6 +15,7 @@ lockstep_test(fsm_agreement SOURCES agreement_test.c fixture.c LINK lockstep_fsm
 lockstep_test(fsm_snapshot SOURCES snapshot_test.c fixture.c LINK lockstep_fsm)
 lockstep_test(fsm_hostile SOURCES hostile_test.c fixture.c LINK lockstep_fsm PkgConfig::lz4 PkgConfig::xxhash)
 lockstep_test(fsm_structure SOURCES structure_test.c fixture.c LINK lockstep_fsm)
+lockstep_test(fsm_operations SOURCES operations_test.c fixture.c LINK lockstep_fsm)
 lockstep_test(fsm_size SOURCES size_test.c fixture.c LINK lockstep_fsm)
 lockstep_test(fsm_load SOURCES load_test.c fixture.c LINK lockstep_fsm TIMEOUT 120)
 lockstep_test(fsm_level SOURCES level_test.c fixture.c LINK lockstep_fsm)
