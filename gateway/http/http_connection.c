@@ -13,7 +13,10 @@
  *  C4  A closing connection discards its input for a moment. Closing with unread input would reset
  *      the connection, and the client would lose the last response.
  *  C5  A connection whose client does not read holds the most memory. At most an eighth of
- *      connections_max are stalled like this. */
+ *      connections_max are stalled like this.
+ *  C6  libmicrohttpd gets a connection with its first bytes. If its address has many new ones, it
+ *      waits in a queue, and the newest go first. So accepting stays much cheaper than answering,
+ *      and a flood does not fill the kernel's backlog, where all addresses wait alike. */
 #include <errno.h>
 #include <inttypes.h>
 #include <netinet/tcp.h>
@@ -31,6 +34,8 @@ enum {
     ENDED_MS = 100, /* for libmicrohttpd to find further requests after the end of the input */
     INPUT_BYTES_MAX = STREAM_READ_BYTES_MIN + STREAM_RECORD_BYTES,
     OUTPUT_BYTES = 64 * 1024, /* of one read, and of the kernel's buffer for each socket */
+    CROWD_MIN = 16,           /* C6 */
+    DEQUEUED_PER_TURN = 2,
 };
 
 enum state { IDLE, READING, ANSWERING, CLOSING, CLOSED };
@@ -39,7 +44,9 @@ struct http_connection {
     TAILQ_ENTRY(http_connection) link;
     struct http_server *server;
     enum state state;
-    struct pending pending; /* C3 */
+    struct pending pending;                 /* C3 */
+    TAILQ_ENTRY(http_connection) in_queue; /* C6 */
+    bool queued;
     unsigned references; /* the stream, the two handles, and libmicrohttpd */
     struct stream *stream;
     uv_timer_t deadline;
@@ -57,6 +64,7 @@ struct http_connection {
 
 static const char malformed[] = "the request is incomplete, or is not plain HTTP/1.1 or HTTP/1.0";
 
+static void begin_parsing(struct http_connection *connection);
 static void on_deadline(uv_timer_t *timer);
 static void on_pair(uv_poll_t *poll, int status, int events);
 
@@ -133,8 +141,17 @@ static void on_handle_closed(uv_handle_t *handle)
     release(handle->data);
 }
 
+static void dequeue(struct http_connection *connection)
+{
+    if (connection->queued) {
+        connection->queued = false;
+        TAILQ_REMOVE(&connection->server->queue, connection, in_queue);
+    }
+}
+
 static void close_pair(struct http_connection *connection)
 {
+    dequeue(connection);
     if (connection->request != NULL) {
         http_request_abandon(connection->request);
         connection->request = NULL;
@@ -236,15 +253,16 @@ static void limit_stalled(const struct http_server *server)
     }
 }
 
-static void copy_output(struct http_connection *connection)
+/* @return whether more may follow at once. */
+static bool copy_output(struct http_connection *connection)
 {
     char output[OUTPUT_BYTES];
     if (stream_unsent(connection->stream) > 0) {
-        return;
+        return false;
     }
     ssize_t size = recv(connection->pair_fd, output, sizeof(output), 0);
     if (size < 0 && errno == EAGAIN) {
-        return;
+        return false;
     }
     if (size <= 0 && connection->rejection != NULL) {
         connection->unanswered = true;
@@ -259,12 +277,13 @@ static void copy_output(struct http_connection *connection)
         update_pending(connection);
         limit_stalled(connection->server);
     }
+    return connection->state < CLOSING;
 }
 
 static void copy(struct http_connection *connection)
 {
     copy_input(connection);
-    copy_output(connection);
+    (void)copy_output(connection);
     if (connection->state < CLOSING) {
         watch(connection);
     }
@@ -289,10 +308,14 @@ static void on_deadline(uv_timer_t *timer)
         drop(connection);
         return;
     }
+    if (connection->queued) {
+        finish(connection, HTTP_UNAVAILABLE, "this address has too many new connections");
+        return;
+    }
     /* Look once more: it may be this process that was slow. */
     stream_poll(connection->stream);
     http_server_run(connection->server);
-    if (connection->state < CLOSING) {
+    if (connection->pair_fd >= 0) {
         copy(connection);
     }
     if (connection->state >= ANSWERING || uv_is_active((uv_handle_t *)timer)) {
@@ -326,8 +349,8 @@ static void on_received(void *ctx, const uint8_t *data, size_t size)
     if (connection->state == CLOSING) {
         return; /* C4 */
     }
-    if (connection->state == IDLE) {
-        copy_output(connection); /* the previous response goes first */
+    while (connection->state == IDLE && copy_output(connection)) {
+        /* The previous response goes first, and so does the end that may follow it. */
     }
     if (connection->state >= CLOSING) {
         return;
@@ -344,8 +367,18 @@ static void on_received(void *ctx, const uint8_t *data, size_t size)
     connection->has_input = true;
     bool fits = proto_buffer_append(&connection->input, data, size);
     LOCKSTEP_ASSERT(fits); /* C1 */
-    copy_input(connection);
-    watch(connection);
+    struct http_server *server = connection->server;
+    if (connection->pair_fd >= 0) {
+        copy_input(connection);
+        watch(connection);
+    } else if (pending_count_alike(server->sources, &connection->pending, PENDING_SILENT) <= CROWD_MIN) {
+        begin_parsing(connection);
+    } else { /* C6 */
+        connection->queued = true;
+        TAILQ_INSERT_HEAD(&server->queue, connection, in_queue);
+        stream_pause(connection->stream, true);
+        http_server_wake(server);
+    }
 }
 
 static void on_drained(void *ctx)
@@ -509,6 +542,27 @@ static bool open_pair(struct http_connection *connection)
            MHD_YES;
 }
 
+static void begin_parsing(struct http_connection *connection)
+{
+    struct http_server *server = connection->server;
+    dequeue(connection);
+    if (open_pair(connection)) {
+        copy_input(connection);
+        watch(connection);
+    } else {
+        finish(connection, HTTP_UNAVAILABLE, "the server has run out of open files or memory");
+    }
+    /* Many may begin in one turn, so libmicrohttpd must free its part of closed ones in between. */
+    http_server_run(server);
+}
+
+void http_connections_dequeue(struct http_server *server)
+{
+    for (unsigned i = 0; i < DEQUEUED_PER_TURN && !TAILQ_EMPTY(&server->queue); i++) {
+        begin_parsing(TAILQ_FIRST(&server->queue));
+    }
+}
+
 static void start(struct http_connection *connection, int error)
 {
     struct http_server *server = connection->server;
@@ -524,11 +578,6 @@ static void start(struct http_connection *connection, int error)
     if (server->open.count > server->limits.connections_max) {
         make_room(server);
     }
-    if (connection->state == READING && !open_pair(connection)) {
-        finish(connection, HTTP_UNAVAILABLE, "the server has run out of open files or memory");
-    }
-    /* libuv accepts a whole backlog at once, so libmicrohttpd must free its part in between. */
-    http_server_run(server);
 }
 
 void http_connection_accept(uv_stream_t *listener, int status)

@@ -29,6 +29,7 @@ struct http_server {
     struct pending_table *sources; /* of the open connections */
     struct http_connections open;
     struct http_connections closing;
+    TAILQ_HEAD(, http_connection) queue; /* http_connection C6; newest first */
 };
 
 /* ---- http_server.c ---- */
@@ -42,6 +43,8 @@ void http_server_wake(struct http_server *server);
 
 void http_connection_accept(uv_stream_t *listener, int status);
 void http_connections_close(struct http_server *server);
+/* Once in a turn: give a few queued connections to libmicrohttpd. */
+void http_connections_dequeue(struct http_server *server);
 /* MHD_OPTION_NOTIFY_CONNECTION */
 void http_connection_notify(void *ctx, struct MHD_Connection *parser, void **socket_ctx,
                             enum MHD_ConnectionNotificationCode code);

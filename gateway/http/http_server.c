@@ -11,6 +11,7 @@ enum { BACKLOG = 1024, PARSER_BYTES = 4 * HTTP_HEADER_BYTES_MAX };
 
 static void on_daemon_work(uv_idle_t *idle)
 {
+    http_connections_dequeue(idle->data);
     http_server_run(idle->data);
 }
 
@@ -32,7 +33,8 @@ void http_server_run(struct http_server *server)
     (void)uv_idle_stop(&server->daemon_work);
     enum MHD_Result result = MHD_run(server->daemon);
     LOCKSTEP_ASSERT(result == MHD_YES);
-    if (MHD_get_timeout(server->daemon, &timeout_ms) == MHD_YES && timeout_ms == 0) {
+    if (!TAILQ_EMPTY(&server->queue) ||
+        (MHD_get_timeout(server->daemon, &timeout_ms) == MHD_YES && timeout_ms == 0)) {
         http_server_wake(server);
     }
 }
@@ -62,6 +64,7 @@ struct http_server *http_server_create(uv_loop_t *loop, const struct http_limits
     *server = (struct http_server){.loop = loop, .limits = *limits, .upstream = upstream};
     TAILQ_INIT(&server->open.list);
     TAILQ_INIT(&server->closing.list);
+    TAILQ_INIT(&server->queue);
     server->streams = stream_group_create(loop, STREAM_READ_BYTES_MIN);
     server->sources = pending_table_create(uv_hrtime());
     server->daemon = server->streams != NULL && server->sources != NULL ? start_daemon(server) : NULL;
@@ -82,8 +85,8 @@ struct http_server *http_server_create(uv_loop_t *loop, const struct http_limits
 
 int http_server_listen(struct http_server *server, int fd)
 {
-    /* A connection is read and answered before newer ones displace it (http_connection C3). */
-    unsigned per_turn = server->limits.connections_max / 16 + 1;
+    /* A connection is read before newer ones displace it (http_connection C3). */
+    unsigned per_turn = server->limits.connections_max / 8 + 1;
     /* Connections inherit it. By default, the kernel keeps megabytes of pipelined requests. */
     (void)setsockopt(fd, SOL_SOCKET, SO_RCVBUF, &(int){HTTP_BODY_BYTES_MAX}, sizeof(int));
     int error = uv_tcp_open(&server->listener.tcp, fd);

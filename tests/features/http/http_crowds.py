@@ -43,10 +43,11 @@ class Crowds(ClusterTest):
         self.server.terminate()
         self.assertEqual(self.server.wait(PATIENCE_S), 0, self.log("http"))
 
-    def call(self, data):
+    def call(self, data, source="127.0.0.1"):
         caller = self.enterContext(socket.socket())
         caller.settimeout(PATIENCE_S)
         caller.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, 4096)
+        caller.bind((source, 0))
         caller.connect(("127.0.0.1", self.port))
         caller.sendall(data)
         return caller
@@ -60,6 +61,17 @@ class Crowds(ClusterTest):
         finally:
             self.server.send_signal(signal.SIGCONT)
         self.assertEqual(status_of(probe), 200)
+
+    def test_a_probe_does_not_wait_for_the_answers_of_another_address(self):
+        self.server.send_signal(signal.SIGSTOP)
+        try:
+            crowd = [self.call(SCRAPE, "127.0.0.2") for _ in range(CONNECTIONS_MAX + 400)]
+            probe = self.call(PROBE)
+        finally:
+            self.server.send_signal(signal.SIGCONT)
+        self.assertEqual(status_of(probe), 200)
+        statuses = [caller.recv(12)[-3:] for caller in crowd]
+        self.assertGreater(statuses.count(b"503"), 200)  # the server did not work through them
 
     def test_silent_callers_do_not_displace_a_scraper(self):
         scraper = self.call(SCRAPE)
