@@ -41,12 +41,18 @@ static void call_end(struct call *call, const struct member_reply *reply)
     call->stream = NULL;
 }
 
+/* `ret_text` is all zeros. */
+static void copy_printable(struct proto_bytes text, char *ret_text, size_t size)
+{
+    for (size_t i = 0; i < text.size && i + 1 < size; i++) {
+        ret_text[i] = (char)(text.data[i] >= ' ' && text.data[i] <= '~' ? text.data[i] : '?');
+    }
+}
+
 static void call_end_unclear(struct call *call, struct proto_bytes why)
 {
     struct member_reply reply = {.answer = MEMBER_UNCLEAR};
-    for (size_t i = 0; i < why.size && i + 1 < sizeof reply.why; i++) {
-        reply.why[i] = (char)(why.data[i] >= ' ' && why.data[i] <= '~' ? why.data[i] : '?');
-    }
+    copy_printable(why, reply.why, sizeof reply.why);
     call_end(call, &reply);
 }
 
@@ -69,11 +75,14 @@ static void take_peer_hello(struct call *call)
 
 static void judge_client_hello(struct call *call, const struct proto_hello_reply *hello)
 {
-    const struct member_reply reply = {
+    struct member_reply reply = {
         .answer = hello->leader_id != 0 ? MEMBER_SERVES : MEMBER_PRESENT,
         .formation_id = hello->formation_id,
         .is_first_release = hello->version == 1,
     };
+    for (unsigned i = 0; i < hello->members_count && i < REPLICA_MEMBERS_MAX; i++) {
+        copy_printable(hello->members[i], reply.members[reply.members_count++], sizeof reply.members[0]);
+    }
     if (hello->cluster_id != call->round->cluster_id) {
         call_end(call, &(struct member_reply){.answer = MEMBER_FOREIGN});
     } else if (hello->status != PROTO_STATUS_OK) {

@@ -6,6 +6,7 @@
 #include <stdint.h>
 
 #include "net/tls_credentials.h"
+#include "node/replica/replica.h"
 
 /* If a name has several addresses, the answer that comes last in this list counts. */
 enum member_answer {
@@ -21,6 +22,8 @@ struct member_reply {
     uint64_t formation_id; /* 0: not known */
     bool is_first_release; /* version 0.1, which takes no notices */
     char why[256];         /* printable ASCII */
+    unsigned members_count;
+    char members[REPLICA_MEMBERS_MAX][REPLICA_ADDRESS_BYTES_MAX + 1]; /* client addresses, likewise */
 };
 
 struct member_probe {

@@ -6,7 +6,9 @@
  *      clients' port, and the notices would still reach it.
  *  Q3  A node without a leader is asked until an election would be over.
  *  Q4  A node of another formation counts also without a leader. The state is not of its cluster,
- *      which may be the result of an earlier restore. */
+ *      which may be the result of an earlier restore.
+ *  Q5  A cluster that serves is ended as a whole, or not at all. Members that get no notice could be
+ *      a majority of it. */
 #include "node/recovery/old_cluster.h"
 
 #include <stdio.h>
@@ -129,12 +131,37 @@ const struct old_node *old_cluster_obstacle(const struct old_cluster *old)
     return found;
 }
 
-const struct old_node *old_cluster_deaf_node(const struct old_cluster *old)
+static bool is_listed(const struct old_cluster *old, const char *client_address)
 {
     for (unsigned i = 0; i < old->count; i++) {
-        if (old->nodes[i].reply.answer == MEMBER_SERVES && old->nodes[i].reply.is_first_release) {
-            return &old->nodes[i];
+        if (strcmp(old->nodes[i].member->client_address, client_address) == 0) {
+            return true;
         }
     }
-    return NULL;
+    return false;
+}
+
+/* Q5 */
+bool old_cluster_can_be_told(const struct old_cluster *old, char *message, size_t message_size)
+{
+    for (unsigned i = 0; i < old->count; i++) {
+        const struct member_reply *reply = &old->nodes[i].reply;
+        if (reply->answer == MEMBER_SERVES && reply->is_first_release) {
+            (void)snprintf(message, message_size,
+                           "the node at %s runs version 0.1, which cannot be told to stop. Nothing was changed: "
+                           "stop the old nodes yourself",
+                           old->nodes[i].member->client_address);
+            return false;
+        }
+        for (unsigned k = 0; reply->answer == MEMBER_SERVES && k < reply->members_count; k++) {
+            if (!is_listed(old, reply->members[k])) {
+                (void)snprintf(message, message_size,
+                               "the running cluster has a member at %s, which is neither in this state nor in peers, "
+                               "and cannot be told to stop. Nothing was changed: stop the old nodes yourself",
+                               reply->members[k]);
+                return false;
+            }
+        }
+    }
+    return true;
 }

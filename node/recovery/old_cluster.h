@@ -26,7 +26,7 @@ void old_cluster_greet(struct old_cluster *old, uint64_t cluster_id, const struc
 
 /* The node that speaks most against a new cluster; NULL: none. */
 const struct old_node *old_cluster_obstacle(const struct old_cluster *old);
-/* A node that has a leader, and cannot be told to stop; NULL: none. */
-const struct old_node *old_cluster_deaf_node(const struct old_cluster *old);
+/* Whether all members of a cluster that serves can be told to stop. Else `message` names one. */
+bool old_cluster_can_be_told(const struct old_cluster *old, char *message, size_t message_size);
 
 #endif

@@ -99,11 +99,7 @@ static bool old_cluster_may_end(struct recovery *recovery)
         report_obstacle(node, replacement->message, sizeof replacement->message);
         return false;
     }
-    node = old_cluster_deaf_node(&recovery->old);
-    return node == NULL || fail(recovery,
-                                "node %" PRIu64 " at %s runs version 0.1, which cannot be told to stop: stop the old nodes "
-                                "yourself. Nothing was changed",
-                                node->member->node_id, node->member->client_address);
+    return old_cluster_can_be_told(&recovery->old, replacement->message, sizeof replacement->message);
 }
 
 /* Everything that can speak against it, before anything is changed. */

@@ -145,6 +145,18 @@ void report_obstacle(const struct old_node *node, char *ret_text, size_t size)
                    node->member->node_id, node->member->client_address, what, reply->why);
 }
 
+/* This node's own address, at which nothing runs. */
+static bool is_own_entry(const struct config *config, const struct old_node *node)
+{
+    for (unsigned i = 0; i < config->peers.count; i++) {
+        const struct replica_member *member = &config->peers.members[i];
+        if (is_self(config, member) && strcmp(member->peer_address, node->member->peer_address) == 0) {
+            return node->reply.answer == MEMBER_SILENT;
+        }
+    }
+    return false;
+}
+
 static void report_old_nodes(const struct old_cluster *old, const struct config *config, FILE *out)
 {
     static const char *const states[] = {
@@ -154,7 +166,7 @@ static void report_old_nodes(const struct old_cluster *old, const struct config 
         [MEMBER_UNCLEAR] = "answers, and perhaps cannot be told: stop it before you start this node",
         [MEMBER_SERVES] = "serves, and its clients lose their locks",
     };
-    if (old->count == 1 && is_self(config, old->nodes[0].member) && old->nodes[0].reply.answer == MEMBER_SILENT) {
+    if (old->count == 1 && is_own_entry(config, &old->nodes[0])) {
         return;
     }
     (void)fputs("\nOnce this node runs, it tells the nodes of the old cluster to stop. Each one that it reaches, now or later, exits "
@@ -162,8 +174,10 @@ static void report_old_nodes(const struct old_cluster *old, const struct config 
                 out);
     for (unsigned i = 0; i < old->count; i++) {
         const struct old_node *node = &old->nodes[i];
-        (void)fprintf(out, "   node %" PRIu64 " at %s %s\n", node->member->node_id, node->member->peer_address,
-                      states[node->reply.answer]);
+        if (!is_own_entry(config, node)) {
+            (void)fprintf(out, "   node %" PRIu64 " at %s %s\n", node->member->node_id, node->member->peer_address,
+                          states[node->reply.answer]);
+        }
     }
     (void)fputs("If this was only a test, do not start this node: remove its directory, and use lockstepd restore --copy NAME.\n", out);
 }

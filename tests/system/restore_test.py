@@ -53,6 +53,24 @@ class BesideAHealthyCluster(RestoreTest):
         spare, = self.spare("spare")
         self.restore(backup, spare, code=2, says=f"only at its peer address. {REFUSAL}")
 
+    def test_members_that_joined_after_the_backup_are_not_overlooked(self):
+        first, = self.start_production(1)
+        backup = self.backup()
+        second = self.cluster.add()
+        second.start()
+        self.lockstep("cluster", "add", second.member)
+        spare, = self.spare("spare")
+        self.restore(backup, spare, "--end-old-cluster", code=2,
+                     says=f"a member at {second.address}, which is neither")
+        # A node without a leader is no obstacle, and it is told because it is in peers.
+        first.stop()
+        first.data.rename(self.directory / "lost")
+        wait_until("the second to have no leader", lambda: not self.cluster.command(
+            BIN.parent, "cluster", "status", codes=None)["nodes"][1]["leader_id"])
+        self.restore(backup, first, says="node 2 at .* runs without a leader")
+        first.start()
+        self.assert_ends(second, 6, "restored or recovered elsewhere")
+
     def test_a_copy_is_independent(self):
         nodes = self.start_production()
         backup = self.backup()
