@@ -15,7 +15,8 @@ import tempfile
 from pathlib import Path
 
 ROOT = Path(__file__).resolve().parents[2]
-TESTS = [f"lockstep.{name}-test" for name in ("protocol", "checker", "model", "suite", "agreement")]
+TESTS = [f"lockstep.{name}-test"
+         for name in ("protocol", "checker", "effects", "model", "suite", "agreement")]
 OPERATIONS = 400
 # Short, as the random service is idle for 15 s at the end.
 OPTIONS = ["--calm-seconds", "12", "--margin-ms", "2000"]

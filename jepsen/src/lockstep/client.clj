@@ -2,7 +2,8 @@
   "A client of Lockstep for tests, written from docs/protocol.md. It uses the JDK alone.
 
   A client has one session. Its thread finds the leader, sends unanswered requests again, and renews the session. Callers
-  write their requests themselves, and wait for the answer.
+  write their requests themselves, and wait for the answer. With the option :relay, the thread avoids the leader and stays
+  with a follower, which relays. An answer that came this way has :relayed.
 
   A call returns a map with :status, a keyword of the page's table, or :UNREACHABLE (no node got the request, so it has no
   effect) or :UNKNOWN (no answer in time). After :UNKNOWN, close the client: what the request may have got ends with the
@@ -25,7 +26,8 @@
 (defn- now-ms [] (quot (System/nanoTime) 1000000))
 
 ;; Client:   options, and state: an atom that changes only under the lock of the client's monitor.
-;; state:    :connection  to the leader, if there is one
+;; state:    :connection  to the leader or a follower that relays, if there is one
+;;           :number      the connection_number of the last hello, with :relay
 ;;           :calls       sorted map of id -> call: unanswered requests
 ;;           :next-id
 ;;           :session     :session-id :secret :ttl-ms :deadline-ms :renew-at, if one is open
@@ -119,13 +121,13 @@
             nil)))))
 
 (defn- receive-event
-  "Returns where to go on if this node, `node-id`, leads no longer."
-  [{:keys [state monitor]} node-id {:keys [event] :as message}]
+  "Returns where to go on if this node, `node-id`, leads no longer, or its relay leads nowhere."
+  [{:keys [state monitor options]} node-id {:keys [event] :as message}]
   (locking monitor
     (case event
       :grant.lost (do (swap! state update :lost conj (:token message)) nil)
       :session.ended (do (swap! state end-session (:session-id message)) nil)
-      :leader.moved (when (not= (:leader-id message) node-id)
+      :leader.moved (when (or (:relay options) (not= (:leader-id message) node-id))
                       (select-keys message [:leader-id :leader-address]))
       nil)))
 
@@ -160,7 +162,7 @@
     (swap! state dissoc :connection)))
 
 (defn- serve
-  "Reads from the leader until it leads no longer. Returns where to go on."
+  "Reads from a node until the leader changes. Returns where to go on."
   [{:keys [state options] :as client} {:keys [hello] :as connection}]
   (let [ping-ms (max 1 (min (:heartbeat-ms hello) (quot (:ttl-ms options) 12)))]
     (begin-serving client connection)
@@ -171,7 +173,8 @@
             message (some-> (connection/read-body connection (max 1 wait-ms)) protocol/parse)
             elsewhere (cond
                         (:event message) (receive-event client (:node-id hello) message)
-                        message (receive-reply client message))]
+                        message (receive-reply client (cond-> message
+                                                        (not= (:leader-id hello) (:node-id hello)) (assoc :relayed true))))]
         (cond
           (:closed @state) nil
           elsewhere elsewhere
@@ -204,15 +207,26 @@
                                                  :formation-id (if (pos? formation-id) formation-id known)})
                       foreign (dissoc :session))))))
 
+(defn- greeting
+  [{:keys [state options monitor]}]
+  (locking monitor
+    (cond-> (assoc (:formation @state) :agent (:owner options))
+      (:relay options) (assoc :connection-number (:number (swap! state update :number inc))))))
+
+(defn- suits?
+  [{:keys [options]} {:keys [leader-id node-id] :as hello}]
+  (if (:relay options)
+    (protocol/relays? hello)
+    (= leader-id node-id)))
+
 (defn- visit
-  "Connects to a node, and serves if it leads. Returns where to go on."
-  [{:keys [state options] :as client} endpoint]
-  (with-open [^Closeable connection (connection/open endpoint (assoc (:formation @state) :agent (:owner options))
-                                                     connect-timeout-ms)]
-    (let [{:keys [leader-id node-id leader-address] :as hello} (:hello connection)]
+  "Connects to a node, and serves if it suits. Returns where to go on."
+  [{:keys [state] :as client} endpoint]
+  (with-open [^Closeable connection (connection/open endpoint (greeting client) connect-timeout-ms)]
+    (let [{:keys [leader-address] :as hello} (:hello connection)]
       (check-formation client hello)
       (cond
-        (= leader-id node-id) (try
+        (suits? client hello) (try
                                 (serve client connection)
                                 (catch java.io.IOException e
                                   (swap! state assoc :error (str endpoint ": " (ex-message e)))
@@ -236,7 +250,7 @@
                           (swap! state assoc :error (or (ex-message e) (str (class e))))
                           nil))
             endpoints (if hint endpoints (rest endpoints))
-            address (not-empty (:leader-address elsewhere))]
+            address (when-not (:relay options) (not-empty (:leader-address elsewhere)))]
         (if (and address (< hints 2))
           (recur endpoints address (inc hints) 10)
           (do
@@ -281,12 +295,13 @@
 
 (defn client
   "Options: :endpoints, a list of \"host:port\"; :owner, a name that nodes show; :ttl-ms of the session;
-  :lock-delay-ms, default 0; :timeout-ms of a call, default 5000."
+  :lock-delay-ms, default 0; :timeout-ms of a call, default 5000; :relay, to stay with followers."
   [{:keys [endpoints] :as options}]
   (when (empty? endpoints)
     (throw (ex-info "a client needs :endpoints" {})))
   (let [client (->Client (merge {:owner "jepsen" :ttl-ms 10000 :lock-delay-ms 0 :timeout-ms 5000} options)
-                         (atom {:calls (sorted-map) :next-id 1 :lost #{} :formation {:cluster-id 0 :formation-id 0}})
+                         (atom {:calls (sorted-map) :next-id 1 :lost #{} :formation {:cluster-id 0 :formation-id 0}
+                                :number (bit-shift-left (inc (rand-int Integer/MAX_VALUE)) 32)})
                          (Object.))]
     (doto (Thread. #(run client) (str "lockstep " (:owner options)))
       (.setDaemon true)
@@ -358,9 +373,14 @@
   (call client :fence.check {:key key :fence fence}))
 
 (defn node-status
-  "What the node says that the client is connected to, which is the leader."
+  "What the node says that the client is connected to. Without :relay, that is the leader."
   [client]
   (call client :cluster.status {}))
+
+(defn transfer
+  "Asks the leader to hand over to a node. OK means only that it has begun."
+  [client node-id]
+  (call client :cluster.transfer {:node-id node-id}))
 
 (defn while-stopped
   "Calls f while the client stands still, as if its process were stopped: it sends nothing, and renews no lease."

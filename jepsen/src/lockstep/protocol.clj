@@ -39,6 +39,7 @@
                             :snapshot-index :log-first-index :cluster-time-ms :sessions-count :locks-count :uptime-ms
                             :version
                             [:members [:node-id :peer-address :client-address :voter :connected :match-index]]]}
+   :cluster.transfer {:kind 41 :by :anyone :request [:node-id] :reply []}
    :ping           {:kind 42 :by :anyone :request [] :reply []}})
 
 (def ^:private by-kind
@@ -67,17 +68,25 @@
 ;; ---- hello ----
 
 (defn hello
-  [{:keys [cluster-id formation-id agent]}]
-  (msgpack/pack ["LOCKSTEP" version-min version-max cluster-id agent formation-id]))
+  "A node relays only for a client that sends a :connection-number. The password before it is empty."
+  [{:keys [cluster-id formation-id agent connection-number]}]
+  (msgpack/pack (cond-> ["LOCKSTEP" version-min version-max cluster-id agent formation-id]
+                  connection-number (conj "" connection-number))))
+
+(defn relays?
+  "Whether the node of a hello can pass requests to the leader now."
+  [{:keys [features]}]
+  (bit-test features 1))
 
 (defn parse-hello
   [bytes]
   (let [[magic & values] (msgpack/unpack bytes)
         first-version [:status :version :cluster-id :node-id :leader-id :leader-address :heartbeat-ms :detail]
-        second-version (into first-version [:formation-id :replaced-formation-id :members])]
+        second-version (cond-> (into first-version [:formation-id :replaced-formation-id :members])
+                         (> (count values) 11) (conj :features))]
     (when (not= magic "LOCKSTEP")
       (throw (ex-info "this is no node of Lockstep" {:magic magic})))
-    (-> (merge {:formation-id 0 :replaced-formation-id 0 :members []}
+    (-> (merge {:formation-id 0 :replaced-formation-id 0 :members [] :features 0}
                (named (if (>= (second values) 2) second-version first-version) values))
         (update :status #(get statuses % %)))))
 

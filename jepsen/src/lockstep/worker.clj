@@ -14,9 +14,9 @@
 
 (defn worker
   "`storage` is an atom that the workers of a run share: {key {:fence, :value}}."
-  [{:keys [endpoints ttl-ms timeout-ms storage]}]
+  [{:keys [endpoints relay ttl-ms timeout-ms storage]}]
   (let [owner (str "c" (random-uuid))]
-    (->Worker (client/client {:endpoints endpoints :owner owner :ttl-ms ttl-ms :timeout-ms timeout-ms})
+    (->Worker (client/client {:endpoints endpoints :relay relay :owner owner :ttl-ms ttl-ms :timeout-ms timeout-ms})
               owner ttl-ms (atom nil) storage)))
 
 (def ^:private errors
@@ -28,9 +28,10 @@
     :LIMIT_REACHED :STATE_FULL})
 
 (defn- completed
-  [op {:keys [status]} value]
+  [op {:keys [status relayed]} value]
   (if (= status :OK)
-    (assoc op :type :ok :value value)
+    (cond-> (assoc op :type :ok :value value)
+      relayed (assoc :relayed true))
     (assoc op :type (if (undone status) :fail :info) :value (assoc value :error (errors status status)))))
 
 ;; ---- locks ----

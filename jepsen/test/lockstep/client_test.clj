@@ -80,6 +80,21 @@
         (is (= (client/session-id b) (:session-id @waiting)))
         (local-cluster "restart" leader)))))
 
+(deftest a-client-with-relay-stays-with-followers
+  (with-open [a (connect "a"), b (connect "b" :relay true)]
+    (let [follows? (fn [] (let [{:keys [node-id leader-id]} (client/node-status b)] (not= node-id leader-id)))
+          grant (client/acquire a "relay" {})
+          waiting (future (client/acquire b "relay" {:wait-ms 20000}))]
+      (wait-until "the wait" #(= 1 (waiters a "relay")))
+      (is (follows?))
+      (wait-until "a transfer to the client's node"
+                  (let [{:keys [node-id]} (client/node-status b)]
+                    #(do (client/transfer a node-id)
+                         (= node-id (:node-id (client/node-status a))))))
+      (is (= [:OK nil] ((juxt :status :relayed) (client/release a "relay" (:token grant)))))
+      (is (= [:OK true] ((juxt :status :relayed) @waiting)))
+      (wait-until "the move to a follower" follows?))))
+
 (deftest a-session-is-renewed-and-ends-with-its-client
   (with-open [b (connect "b")]
     (let [a (connect "a" :ttl-ms 1000)

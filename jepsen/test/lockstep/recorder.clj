@@ -30,31 +30,34 @@
                 (.close worker)))))
 
 (defn start
-  "Starts a worker for each name of a workload. Those of the same number have the same endpoints."
-  [endpoints names again?]
+  "Starts a worker for each name of a workload. They take the maps of `routes` in turn: :endpoints and :relay."
+  [routes names again?]
   (let [run {:events (atom []) :origin (System/nanoTime)}
         storage (atom {})
-        new-worker (fn [endpoints]
-                     (worker/worker {:endpoints endpoints :ttl-ms workload/ttl-ms :timeout-ms 10000 :storage storage}))
-        workers (doall (map-indexed (fn [process [name endpoints]]
-                                      (future (work run #(new-worker endpoints) process name again?)))
-                                    (map vector names (cycle endpoints))))]
-    (assoc run :workers workers :new-worker #(new-worker (first endpoints)))))
+        new-worker (fn [route]
+                     (worker/worker (assoc route :ttl-ms workload/ttl-ms :timeout-ms 10000 :storage storage)))
+        workers (doall (map-indexed (fn [process [name route]]
+                                      (future (work run #(new-worker route) process name again?)))
+                                    (map vector names (cycle routes))))]
+    (assoc run :workers workers :new-worker #(new-worker (first routes)))))
 
 (defn history [{:keys [events]}] (history/from-jepsen (sort-by :time @events)))
 (defn verdicts [run] (judge/judge (history run)))
 
 (defn report
   "Writes down what the nemesis did."
-  [{:keys [events origin]} f]
-  (swap! events conj {:process :nemesis :type :info :f f :time (- (System/nanoTime) origin)}))
+  [{:keys [events origin]} f & [effects]]
+  (swap! events conj {:process :nemesis :type :info :f f :time (- (System/nanoTime) origin) :effects effects}))
 
 (defn await-grants
-  "Until the workers have got so many more locks, or have ended."
+  "Until the workers have got so many more locks, or have ended. Throws after a minute."
   [{:keys [workers events]} number]
   (let [before (count @events)
+        end (+ (System/nanoTime) 60000000000)
         granted #(count (filter (fn [{:keys [type f]}] (= [:ok :acquire] [type f])) (subvec @events before)))]
     (while (and (< (granted) number) (not-every? realized? workers))
+      (when (> (System/nanoTime) end)
+        (throw (ex-info (str "the workers got only " (granted) " of " number " locks in a minute") {})))
       (Thread/sleep 10))))
 
 (defn read-all

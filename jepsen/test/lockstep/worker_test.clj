@@ -12,7 +12,8 @@
 (deftest all-workloads-are-valid-while-the-leader-is-killed
   (let [working (atom true)
         {:keys [events workers] :as run}
-        (recorder/start [cluster/endpoints] (mapcat #(repeat 3 %) (keys workload/workloads)) #(or @working (< % 5)))
+        (recorder/start [{:endpoints cluster/endpoints} {:endpoints cluster/endpoints :relay true}]
+                        (mapcat #(repeat 3 %) (keys workload/workloads)) #(or @working (< % 5)))
         leader (cluster/local-cluster "leader")]
     (cluster/local-cluster "kill" leader)
     (recorder/report run :start)
@@ -44,7 +45,7 @@
         (is (= [:fail :STALE_FENCE] (increment stopped)))))))
 
 (deftest two-tables-behind-one-address-are-noticed
-  (let [strangers (map vector (str/split (System/getenv "STRANGERS") #","))
+  (let [strangers (map #(hash-map :endpoints [%]) (str/split (System/getenv "STRANGERS") #","))
         run (recorder/start strangers (repeat 6 :counter) #(< % 20))]
     (run! deref (:workers run))
     (let [verdicts (recorder/verdicts run)]

@@ -3,10 +3,12 @@
   (:require [jepsen.checker :as checker]
             [knossos.model :as knossos]
             [knossos.wgl :as wgl]
+            [lockstep.checker.effects :as effects]
             [lockstep.grants :as grants]
             [lockstep.history :as history]
             [lockstep.judge :as judge]
-            [lockstep.model :as model])
+            [lockstep.model :as model]
+            [lockstep.nodes :as nodes])
   (:import (knossos.model Model)))
 
 ;; For each key.
@@ -21,6 +23,13 @@
     (check [_ _ history _]
       (let [verdicts (judge/judge options (events history))]
         (assoc verdicts :valid? (judge/valid? verdicts))))))
+
+(defn effects
+  "Each chosen fault had an effect, and followers relayed."
+  []
+  (reify checker/Checker
+    (check [_ test history _]
+      (effects/check {:faults (:faults test) :relay (nodes/relay? test)} history))))
 
 (defn statistics
   "Jepsen's numbers. It calls a test invalid if one kind of operation never succeeds. Here, some must not."

@@ -1,7 +1,7 @@
 (ns lockstep.suite.client
-  "A worker as a client of Jepsen. Each connects to all nodes, and follows the leader. After an unknown outcome, Jepsen closes
-  it: then its session ends with its lease."
+  "A worker as a client of Jepsen. After an unknown outcome, Jepsen closes it: then its session ends with its lease."
   (:require [jepsen.client :as jepsen]
+            [lockstep.nodes :as nodes]
             [lockstep.suite.db :as db]
             [lockstep.worker :as worker]
             [lockstep.workload :as workload])
@@ -9,11 +9,11 @@
 
 (defrecord Client [worker storage]
   jepsen/Client
-  (open! [this {:keys [nodes plant]} node]
-    (assoc this :worker (worker/worker {:endpoints (map db/endpoint (if (= plant :tables) [node] nodes))
-                                        :ttl-ms workload/ttl-ms
-                                        :timeout-ms 5000
-                                        :storage storage})))
+  (open! [this test node]
+    (assoc this :worker (worker/worker (assoc (nodes/route (db/cluster test) node)
+                                              :ttl-ms workload/ttl-ms
+                                              :timeout-ms 5000
+                                              :storage storage))))
   (setup! [_ _])
   (invoke! [_ _ op] (worker/invoke worker op))
   (teardown! [_ _])

@@ -36,24 +36,25 @@
                 (gen/clients (for [key keys-until-the-end] {:f :final :value {:key key}})))))
 
 (defn lockstep-test
-  [{:keys [workload faults lockstepd clock-rate] :as options}]
+  [{:keys [workload faults lockstepd plant late-writes] :as options}]
   (let [db (db/->Cluster)
-        faulty (nemesis/nemesis-package (assoc options :db db))]
+        faulty (nemesis/nemesis-package options)]
     (merge tests/noop-test
            options
            (remotes (:remote options))
            {:name (str/join " " (cons (name workload) (sort (map name faults))))
-            :lockstepd (db/check-program lockstepd)
+            :lockstepd (db/check-file lockstepd "--lockstepd")
+            :late-writes (when (= plant :late-writes) (db/check-file late-writes "--late-writes"))
             :db db
             :client (client/client)
             :nemesis (:nemesis faulty)
             :generator (generator options faulty)
             :checker (checker/compose {:locks (locks/all {:calm-ms (* 1000 recovery-s)})
                                        :linearizable (locks/linearizable {})
+                                       :effects (locks/effects)
                                        :stats (locks/statistics)
                                        :exceptions (locks/exceptions)
-                                       :perf (checker/perf {:nemeses (:perf faulty)})})
-            :clock-rate clock-rate})))
+                                       :perf (checker/perf {:nemeses (:perf faulty)})})})))
 
 (defn- names [things] (str/join ", " (sort (map name things))))
 
@@ -81,13 +82,19 @@
     :validate [remotes "Must be ssh or netns"]]
    [nil "--lockstepd FILE" "The program to test. Jepsen copies it and its libraries to the nodes"
     :default "../build/release/bin/lockstepd"]
-   [nil "--clock-rate RATE" "How fast a node's clock is in the fault clock. Locks are only safe up to 1.001"
+   [nil "--io-uring on|off" "The nodes' setting io-uring"
+    :default "on"
+    :validate [#{"on" "off"} "Must be on or off"]]
+   [nil "--clock-rate RATE" "How fast the leader's clock is in the fault clock. Locks are only safe up to 1.001"
     :default 1.001
     :parse-fn parse-double
-    :validate [#(and % (< 0.1 % 1.9)) "Must be a number between 0.1 and 1.9"]]
-   [nil "--plant FAULT" "A test that must fail. tables: each node grants locks by itself"
+    :validate [#(and % (< 1 % 1.9)) "Must be a number above 1 and below 1.9"]]
+   [nil "--plant FAULT" (str "A test that must fail. tables: each node grants locks by itself. "
+                             "late-writes: nodes answer before they write")
     :parse-fn keyword
-    :validate [#{:tables} "Must be tables"]]])
+    :validate [#{:tables :late-writes} "Must be tables or late-writes"]]
+   [nil "--late-writes FILE" "The library for --plant late-writes"
+    :default "../build/release/tests/jepsen_late_writes.so"]])
 
 (defn- every-test
   "Each workload with each fault, or those that the options name."

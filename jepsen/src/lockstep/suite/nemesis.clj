@@ -1,75 +1,69 @@
 (ns lockstep.suite.nemesis
-  "The faults. Each is a package of Jepsen: a nemesis, its operations, and those that end the fault.
-
-  Jepsen's nemesis-package is not used: it prepares all of its faults, also those that change the machine's clock."
+  "The faults of lockstep.faults as packages of Jepsen: a nemesis, its operations, and those that end the fault. Jepsen
+  chooses the times, the nodes and the shapes of partitions."
   (:require [clojure.string :as str]
-            [jepsen.control :as control]
             [jepsen.generator :as gen]
             [jepsen.nemesis :as nemesis]
             [jepsen.nemesis.combined :as combined]
+            [jepsen.net :as net]
+            [lockstep.faults :as faults]
             [lockstep.suite.db :as db]))
 
-(defn- partitions
-  "Beside Jepsen's own: a node in the middle of two halves, and nodes that are heard but do not hear."
-  [nodes]
-  (into [:one :majority :majorities-ring :primaries (nemesis/bridge (shuffle nodes))]
-        (for [node nodes] {node (set (remove #{node} nodes))})))
+(defn- some-nodes
+  [{:keys [db] :as test}]
+  (vec (combined/db-nodes test db (rand-nth (combined/node-specs db)))))
 
-(defn- on-nodes
-  "A nemesis whose operations run node.sh on some nodes: {f command}. The value is {node argument}, or nil for all nodes."
-  [commands]
-  (reify
-    nemesis/Reflection
-    (fs [_] (set (keys commands)))
+(defn- grudge
+  "Beside Jepsen's own: a node in the middle of two halves, and a node that is heard but does not hear."
+  [{:keys [db nodes] :as test}]
+  (let [[deaf & others] (shuffle nodes)]
+    (combined/grudge test db (rand-nth [:one :majority :majorities-ring :primaries (nemesis/bridge (shuffle nodes))
+                                        {deaf (set others)}]))))
 
-    nemesis/Nemesis
-    (setup! [this _] this)
-    (invoke! [_ test {:keys [f value] :as op}]
-      (control/on-nodes test (or (keys value) (:nodes test))
-                        (fn [_ node] (apply db/on-node (commands f) (some-> (get value node) list))))
-      op)
-    (teardown! [_ _])))
+(defn- shaper
+  [{:keys [db net] :as test}]
+  (let [targets (combined/db-nodes test db (rand-nth [:one :all]))
+        behavior (rand-nth [{:delay {}} {:loss {}}])]
+    (fn [on] (net/shape! net test (when on targets) (when on behavior)))))
+
+(def packages
+  "The names of the operations that begin and end a fault, its colour in the plots, and what chooses its target."
+  {:partition {:begin :start-partition :end :stop-partition :color "#E9DCA0" :choose grudge}
+   :kill {:begin :kill :end :start :color "#E9A4A0" :choose some-nodes}
+   :pause {:begin :pause :end :resume :color "#A0B1E9" :choose some-nodes}
+   :packet {:begin :start-packet :end :stop-packet :color "#C9A0E9" :choose shaper}
+   :clock {:begin :clock :end :reset-clock :color "#A0E9E3"}
+   :disk {:begin :fill-disk :end :free-disk :color "#D1E8A0"}
+   ;; A kill seldom means all nodes. Only then nobody remembers what was acknowledged but not written.
+   :blackout {:begin :kill-all :end :start-all :color "#B0B0B0"}})
+
+(defn- fault-nemesis
+  [kind {:keys [begin end choose]}]
+  (let [tracker (faults/tracker)]
+    (reify
+      nemesis/Reflection
+      (fs [_] #{begin end})
+
+      nemesis/Nemesis
+      (setup! [this _] this)
+      (invoke! [_ test {:keys [f] :as op}]
+        (if (= f begin)
+          (let [target (when choose (choose test))]
+            (assoc op
+                   :value (when (coll? target) target)
+                   :effects (faults/begin tracker (db/cluster test) kind target)))
+          (assoc op :effects (faults/end tracker (db/cluster test) kind))))
+      (teardown! [_ test] (faults/end tracker (db/cluster test) kind)))))
 
 (defn- package
   "Begins and ends a fault in turn."
-  [{:keys [interval]} commands begin end color]
-  {:nemesis (on-nodes commands)
-   :generator (gen/stagger interval (gen/flip-flop (gen/repeat begin) (gen/repeat end)))
-   :final-generator end
-   :perf #{{:name (name (:f end)) :start (set (keys (dissoc commands (:f end)))) :stop #{(:f end)} :color color}}})
-
-(defn- clock-package
-  "The time of day of some nodes jumps, or their clocks run at another rate."
-  [{:keys [nodes clock-rate] :as options}]
-  (let [clocks [(str "x" clock-rate) (str "x" (- 2 clock-rate)) "+86400" "-3600"]
-        ;; The clock that counts is the leader's, and nobody knows who leads after the restart.
-        begin (fn [_ _] {:type :info :f :clock
-                         :value (zipmap (take (inc (rand-int (count nodes))) (shuffle nodes))
-                                        (repeatedly #(rand-nth clocks)))})]
-    (package options {:clock :clock :reset-clock :clock} begin
-             {:type :info :f :reset-clock :value (zipmap nodes (repeat "x1"))} "#A0E9E3")))
-
-(defn- disk-package
-  [{:keys [nodes] :as options}]
-  (package options {:fill-disk :fill :free-disk :free}
-           (fn [_ _] {:type :info :f :fill-disk :value {(rand-nth nodes) nil}})
-           {:type :info :f :free-disk :value nil} "#D1E8A0"))
-
-(defn- blackout-package
-  "Jepsen's kill seldom means all nodes. Only then nobody remembers what was acknowledged but not written."
-  [options]
-  (package options {:kill-all :kill :start-all :start}
-           {:type :info :f :kill-all :value nil}
-           {:type :info :f :start-all :value nil} "#B0B0B0"))
-
-(def packages
-  {:partition #(combined/partition-package (assoc % :partition {:targets (partitions (:nodes %))}))
-   :kill combined/db-package
-   :pause combined/db-package
-   :packet #(combined/packet-package (assoc % :packet {:targets [:one :all] :behaviors [{:delay {}} {:loss {}}]}))
-   :clock clock-package
-   :disk disk-package
-   :blackout blackout-package})
+  [interval kind]
+  (let [{:keys [begin end color] :as fault} (packages kind)
+        op (fn [f] {:type :info :f f :value nil})]
+    {:nemesis (fault-nemesis kind fault)
+     :generator (gen/stagger interval (gen/flip-flop (gen/repeat (op begin)) (gen/repeat (op end))))
+     :final-generator (op end)
+     :perf #{{:name (name kind) :start #{begin} :stop #{end} :color color}}}))
 
 (defn parse-faults
   "The faults of a list such as \"partition,kill\"; nil if one is unknown."
@@ -80,6 +74,6 @@
       faults)))
 
 (defn nemesis-package
-  "All faults together. Options: :db, :nodes, :faults, :interval in seconds, :clock-rate."
-  [{:keys [faults] :as options}]
-  (combined/compose-packages (map #(% options) (distinct (map packages faults)))))
+  "All faults together. Options: :faults, and :interval in seconds."
+  [{:keys [faults interval]}]
+  (combined/compose-packages (map #(package interval %) faults)))
