@@ -285,6 +285,13 @@ unsigned replica_join_percent(const struct replica *replica, const struct replic
     return percent > 99 ? 99 : percent;
 }
 
+/* A node that was moved still answers at its former address for a moment, also if the new one is wrong. */
+static bool answers_as_configured(const struct replica *replica, const struct replica_peer *peer)
+{
+    return answers(replica, peer) && strcspn(peer->address, " ") == strlen(peer->dialed) &&
+           strncmp(peer->address, peer->dialed, strlen(peer->dialed)) == 0;
+}
+
 /* Whether those who answer are a majority without `server`. If it `stays` a member, the majority is as large as before. */
 static bool can_spare(const struct replica *replica, const struct replica_server *server, bool stays)
 {
@@ -295,7 +302,7 @@ static bool can_spare(const struct replica *replica, const struct replica_server
         if (other->role == RAFT_VOTER && other->node_id != server->node_id) {
             voters++;
             there += other->raft_id == replica->raft_id ||
-                     answers(replica, replica_peer_of((struct replica *)(uintptr_t)replica, other->raft_id));
+                     answers_as_configured(replica, replica_peer_of((struct replica *)(uintptr_t)replica, other->raft_id));
         }
     }
     return there > (stays ? replica->voters_count : voters) / 2;
