@@ -27,13 +27,34 @@ copy_apt_access()
     find /usr/local/share/ca-certificates -name '*.crt' -exec cp -t "$chroot/usr/local/share/ca-certificates" {} +
 }
 
-# A base system is complete when the mark is there; half a one is made anew.
+# Anybody can create these names in a temporary directory, and root would write to them and run them.
+check_own()
+{
+    local path
+    for path in "$chroot" "$chroot.log" "$chroot.lock"; do
+        [ ! -L "$path" ] || fail "$path is a link: remove it, or choose another directory"
+        [ ! -e "$path" ] || [ -O "$path" ] || fail "$path is somebody else's: choose another directory"
+    done
+}
+
+# rm --one-file-system does not stop at a bind mount of the same file system.
+check_unmounted()
+{
+    ! cut -d ' ' -f 5 /proc/self/mountinfo | grep -qF "$(realpath -m "$chroot" | sed 's/ /\\040/g')/" ||
+        fail "something is mounted inside $chroot: unmount it first"
+}
+
+# A base system is complete when the mark is there; half a one has a log beside it, and is made anew.
 make_chroot()
 {
+    check_own
+    check_unmounted
     if [ -e "$chroot/etc/lockstep-chroot" ]; then
         say "using $chroot"
         return
     fi
+    [ -e "$chroot.log" ] || [ -z "$(ls -A "$chroot" 2>/dev/null)" ] ||
+        fail "$chroot is not a chroot that this program has made: move it away"
     rm -rf --one-file-system "$chroot"
     mkdir -p "$chroot"
     say "making $chroot from $mirror"
@@ -42,8 +63,8 @@ make_chroot()
             tail -n 20 "$chroot.log" >&2
             fail "debootstrap failed; all it said is in $chroot.log"
         }
-    rm -f "$chroot.log"
     touch "$chroot/etc/lockstep-chroot"
+    rm -f "$chroot.log"
 }
 
 # Run a command in the chroot; $1 says with which network, "machine" or "none".
