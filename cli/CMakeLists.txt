@@ -17,6 +17,7 @@ lockstep_executable(lockstep INSTALL
         admin/admin_commands.c
         admin/authority.c
         admin/backup_file.c
+        admin/backup_target.c
         admin/certificates_command.c
         admin/change_members.c
         admin/cluster.c

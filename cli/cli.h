@@ -6,6 +6,7 @@
 #include <jansson.h>
 #include <stdbool.h>
 #include <stdint.h>
+#include <stdio.h>
 
 #include "cli/cli_exits.h"
 #include "lockstep.h"
@@ -69,6 +70,16 @@ void cli_key_check(const char *key, bool is_prefix);
 
 /* ---- output ---- */
 
+/* A copy that cannot steer a terminal (common/text/escape.h). To be freed. Tables, messages and JSON escape by themselves. */
+char *cli_escape(const char *text);
+/* Print one line, escaped, with one write. */
+__attribute__((format(printf, 2, 3))) void cli_print_line(FILE *out, const char *format, ...);
+/* Print a JSON value and a line end. */
+void cli_json_print(FILE *out, const json_t *value, size_t flags);
+/* For a result that must not get lost, such as a password: flush standard output, and sync it if it is a file.
+ * @return false if something that was printed has not arrived. */
+bool cli_output_arrived(void);
+
 enum { CLI_COLUMNS_MAX = 12 };
 
 /* Rows of text in columns as wide as they need to be. */
@@ -119,8 +130,8 @@ int cli_cluster_status(const struct cli *cli, struct lockstep_client *client, bo
 void cli_take_member(char *argument, struct lockstep_member_change *change);
 /* Begin the change `verb`, and show how far it is until it is complete. */
 int cli_change_members(const struct cli *cli, struct lockstep_client *client, const char *verb, struct lockstep_member_change *change);
-/* `cluster backup`: into the file `path`. */
-int cli_backup(const struct cli *cli, struct lockstep_client *client, const char *path);
+/* `cluster backup`: into the file `path`, or to standard output if it is "-". */
+int cli_backup(const struct cli *cli, struct lockstep_client *client, const char *path, bool force);
 int cli_access(struct cli *cli, int argc, char **argv);
 int cli_force_release(struct cli *cli, int argc, char **argv);
 int cli_kill_session(struct cli *cli, int argc, char **argv);

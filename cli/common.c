@@ -131,7 +131,7 @@ static void limited_cb(void *arg, const char *detail)
     (void)arg;
     if (strcmp(told, detail) != 0) {
         (void)snprintf(told, sizeof told, "%s", detail);
-        (void)fprintf(stderr, "lockstep: waiting: %s\n", detail);
+        cli_print_line(stderr, "lockstep: waiting: %s", detail);
     }
 }
 
@@ -235,10 +235,9 @@ int cli_report(enum cli_exit code, const char *name, const char *what, const cha
                                                   what, "message", sentence)
                                       : NULL;
     if (object == NULL) {
-        (void)fprintf(stderr, "lockstep: %s: %s: %s\n", what, name, sentence);
+        cli_print_line(stderr, "lockstep: %s: %s: %s", what, name, sentence);
     } else {
-        (void)json_dumpf(object, stderr, JSON_COMPACT);
-        (void)fputc('\n', stderr);
+        cli_json_print(stderr, object, JSON_COMPACT);
     }
     flush_messages();
     json_decref(object);
@@ -259,10 +258,9 @@ void cli_warn(const char *name, const char *format, ...)
     va_end(arguments);
     json_t *object = failures_as_json ? json_pack("{s:s, s:s}", "warning", name, "message", sentence) : NULL;
     if (object == NULL) {
-        (void)fprintf(stderr, "lockstep: warning: %s\n", sentence);
+        cli_print_line(stderr, "lockstep: warning: %s", sentence);
     } else {
-        (void)json_dumpf(object, stderr, JSON_COMPACT);
-        (void)fputc('\n', stderr);
+        cli_json_print(stderr, object, JSON_COMPACT);
     }
     flush_messages();
     json_decref(object);
@@ -281,11 +279,11 @@ int cli_fail(const char *what, int result)
 
 _Noreturn void cli_misused(const char *format, ...)
 {
+    char sentence[SENTENCE_BYTES_MAX];
     va_list arguments;
-    (void)fputs("lockstep: ", stderr);
     va_start(arguments, format);
-    (void)vfprintf(stderr, format, arguments);
+    (void)vsnprintf(sentence, sizeof sentence, format, arguments); /* a longer one is cut */
     va_end(arguments);
-    (void)fputc('\n', stderr);
+    cli_print_line(stderr, "lockstep: %s", sentence);
     exit(CLI_EXIT_USAGE);
 }

@@ -52,7 +52,7 @@ static bool print_handle(const struct acquire_words *words, const struct lockste
     } else {
         (void)printf("%s\n", handle);
     }
-    return fflush(stdout) == 0 && ferror(stdout) == 0;
+    return cli_output_arrived();
 }
 
 /* Renews first, so that the handle has its whole ttl when it is printed. @return the exit code; unless it is OK, nobody

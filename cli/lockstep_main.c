@@ -221,7 +221,7 @@ int main(int argc, char **argv)
     cli_done(&cli);
     bool written = fflush(stdout) == 0 && ferror(stdout) == 0; /* also what an earlier flush has lost */
     if (!written && code == CLI_EXIT_OK) {
-        code = cli_report(CLI_EXIT_FAILED, "FAILED", "standard output", "cannot write to it");
+        code = cli_report(CLI_EXIT_FAILED, "FAILED", "standard output", "cannot write to it; the command itself has succeeded");
     }
     return code;
 }

@@ -1,9 +1,13 @@
 /* Tables for people, JSON for programs. */
+#include <errno.h>
+#include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <unistd.h>
 
 #include "cli/cli.h"
+#include "common/text/escape.h"
 
 static void *checked(void *memory)
 {
@@ -14,12 +18,36 @@ static void *checked(void *memory)
     return memory;
 }
 
+char *cli_escape(const char *text)
+{
+    return checked(text_escape(text, strlen(text)));
+}
+
+void cli_print_line(FILE *out, const char *format, ...)
+{
+    char *line = NULL;
+    va_list arguments;
+    va_start(arguments, format);
+    int size = vasprintf(&line, format, arguments);
+    va_end(arguments);
+    char *escaped = cli_escape(checked(size < 0 ? NULL : line));
+    (void)fprintf(out, "%s\n", escaped);
+    free(escaped);
+    free(line);
+}
+
+bool cli_output_arrived(void)
+{
+    return fflush(stdout) == 0 && ferror(stdout) == 0 &&
+           (fsync(STDOUT_FILENO) == 0 || errno == EINVAL || errno == EROFS); /* these two: it is no file */
+}
+
 void cli_table_row(struct cli_table *table, const char *const *cells)
 {
     table->rows = checked(realloc(table->rows, (table->rows_count + 1) * sizeof *table->rows));
     char **row = checked(calloc(table->columns, sizeof *row));
     for (unsigned i = 0; i < table->columns; i++) {
-        row[i] = checked(strdup(cells[i]));
+        row[i] = cli_escape(cells[i]);
     }
     table->rows[table->rows_count++] = row;
 }
@@ -87,29 +115,33 @@ void cli_json_append(json_t *array, json_t *value)
     }
 }
 
+/* In JSON, a line ends only between the values: strings have \n. Jansson escapes only the controls of ASCII. */
+static void print_json(FILE *out, const json_t *value, size_t flags, const char *indent, const char *end)
+{
+    char *text = checked(json_dumps(value, flags));
+    for (const char *line = text; line != NULL;) {
+        size_t size = strcspn(line, "\n");
+        bool is_last = line[size] == '\0';
+        char *escaped = checked(text_escape(line, size));
+        (void)fprintf(out, "%s%s%s", escaped, is_last ? end : "\n", is_last ? "" : indent);
+        free(escaped);
+        line = is_last ? NULL : line + size + 1;
+    }
+    free(text);
+}
+
+void cli_json_print(FILE *out, const json_t *value, size_t flags)
+{
+    print_json(out, value, flags, "", "\n");
+}
+
 void cli_json_end(json_t *value)
 {
-    if (json_dumpf(checked(value), stdout, JSON_INDENT(2)) != 0 && ferror(stdout) == 0) {
-        (void)checked(NULL);
-    }
-    (void)putchar('\n');
+    cli_json_print(stdout, checked(value), JSON_INDENT(2));
     json_decref(value);
 }
 
 /* ---- a JSON array that is written row by row ---- */
-
-/* For json_dump_callback(). In JSON, a line ends only between the values: strings have \n. */
-static int write_indented(const char *text, size_t size, void *ctx)
-{
-    (void)ctx;
-    for (size_t i = 0; i < size; i++) {
-        (void)putchar(text[i]);
-        if (text[i] == '\n') {
-            (void)fputs("    ", stdout);
-        }
-    }
-    return ferror(stdout) != 0 ? -1 : 0;
-}
 
 void cli_json_row(struct cli_json_rows *rows, json_t *row)
 {
@@ -119,9 +151,7 @@ void cli_json_row(struct cli_json_rows *rows, json_t *row)
     }
     (void)fputs(rows->count == 0 ? "\n    " : ",\n    ", stdout);
     rows->count++;
-    if (json_dump_callback(row, write_indented, NULL, JSON_INDENT(2)) != 0 && ferror(stdout) == 0) {
-        (void)checked(NULL);
-    }
+    print_json(stdout, row, JSON_INDENT(2), "    ", "");
     json_decref(row);
 }
 

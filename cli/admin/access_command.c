@@ -2,6 +2,7 @@
 #include "cli/admin/access_command.h"
 
 #include <errno.h>
+#include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -107,7 +108,8 @@ const struct argp *cli_access_parser(void)
         .doc = "Manage access rules, quotas and passwords.\v"
                "check needs no cluster. It checks FILE, and whether the section or identity NAME may read, lock "
                "or break KEY. diff compares FILE with the cluster's rules, and apply replaces them; no client "
-               "loses a lock by this. password prints a new password for the section NAME. show lists the use "
+               "loses a lock by this. password prints a new password for the section NAME, which is "
+               "valid if the exit code is 0. show lists the use "
                "and the quotas of each identity. FILE may be - for standard input.",
         .children = children};
     return &argp;
@@ -207,23 +209,50 @@ static int apply(const struct access_words *words, struct lockstep_client *clien
     return CLI_EXIT_OK;
 }
 
-static int new_password(const struct access_words *words, struct lockstep_client *client,
-                        const struct cluster_rules *rules)
+static bool print_password(void *arg, const char *password)
 {
-    char password[LOCKSTEP_PASSWORD_BYTES_MAX + 1];
-    char *name = words->arguments[0];
-    rules_lower_case(name, strlen(name));
-    int result = lockstep_access_password(client, rules->stored->version, name, words->keep_old_ms, password);
-    if (result != LOCKSTEP_OK) {
-        return cli_fail(name, result);
-    }
-    if (words->cli->json) {
+    const struct cli *cli = arg;
+    if (cli->json) {
         cli_json_end(json_pack("{s:s}", "password", password));
     } else {
         (void)puts(password);
     }
-    explicit_bzero(password, sizeof password);
-    return CLI_EXIT_OK;
+    return cli_output_arrived();
+}
+
+static bool has_password(const struct rules *rules, const char *name)
+{
+    char identity[PROTO_IDENTITY_BYTES_MAX + 1];
+    (void)snprintf(identity, sizeof identity, RULES_PASSWORD_PREFIX "%s", name);
+    return rules != NULL && rules_find_identity(rules, proto_text(identity)) != NULL;
+}
+
+/* The password is printed before the cluster ends the old one. If the rules do not seem to have the
+ * section, the cluster answers first, so that a misspelt name prints no password. */
+static int new_password(const struct access_words *words, struct lockstep_client *client,
+                        const struct cluster_rules *rules)
+{
+    char *name = words->arguments[0];
+    uint64_t version = rules->stored->version;
+    int result = LOCKSTEP_OK;
+    rules_lower_case(name, strlen(name));
+    (void)signal(SIGPIPE, SIG_IGN);
+    if (!has_password(rules->applied, name) && !has_password(rules->observed, name)) {
+        char password[LOCKSTEP_PASSWORD_BYTES_MAX + 1];
+        result = lockstep_access_password(client, version, name, words->keep_old_ms, password);
+        if (result == LOCKSTEP_OK) {
+            (void)print_password(words->cli, password); /* main() reports a failure */
+        }
+        explicit_bzero(password, sizeof password);
+    } else {
+        result = lockstep_access_password_with(client, version, name, words->keep_old_ms,
+                                               print_password, words->cli);
+    }
+    if (result == LOCKSTEP_CANCELLED) {
+        return cli_report(CLI_EXIT_FAILED, "FAILED", name,
+                          "cannot write the new password; the old one stays valid");
+    }
+    return result == LOCKSTEP_OK ? CLI_EXIT_OK : cli_fail(name, result);
 }
 
 static int print_file(const struct lockstep_access *stored)

@@ -30,7 +30,7 @@ static void print_change(struct diff *diff, const char *section, const char *set
         cli_json_row(&diff->rows, json_pack("{s:s, s:s, s:s, s:s}", "change", diff->adds ? "add" : "remove",
                                             "section", section, "setting", setting, "value", value));
     } else {
-        (void)printf("%c [%s] %s = %s\n", diff->adds ? '+' : '-', section, setting, value);
+        cli_print_line(stdout, "%c [%s] %s = %s", diff->adds ? '+' : '-', section, setting, value);
         diff->rows.count++;
     }
 }

@@ -174,7 +174,31 @@ static void create_ca(struct authority *authority, const char *path, const char 
     sign_and_write(authority, ca, path);
 }
 
-struct authority *authority_open(const char *directory, const char *cluster)
+/* A3. During a change of the CA, the holder's file has two of them. @param key  NULL: a new one. */
+static void check_trust(const char *directory, const struct authority_holder *holder, EVP_PKEY *key)
+{
+    char folder[PATH_MAX];
+    char path[PATH_MAX];
+    FILE *file = open_existing(join(path, join(folder, directory, holder->folder), "ca.crt"));
+    if (file == NULL) {
+        return;
+    }
+    bool trusts = false;
+    X509 *ca = NULL;
+    while (key != NULL && !trusts && (ca = openssl.PEM_read_X509(file, NULL, NULL, NULL)) != NULL) {
+        trusts = openssl.X509_check_private_key(ca, key) == 1;
+        openssl.X509_free(ca);
+    }
+    (void)fclose(file);
+    openssl.ERR_clear_error();
+    if (!trusts) {
+        fail(path, "it has another CA, which would reject the new certificate: ",
+             "put back that CA's ca.crt and ca.key, or choose a new directory");
+    }
+}
+
+struct authority *authority_open(const char *directory, const char *cluster,
+                                 const struct authority_holder *holders, unsigned count)
 {
     const char *missing = tls_load();
     if (missing != NULL) {
@@ -193,7 +217,11 @@ struct authority *authority_open(const char *directory, const char *cluster)
     if (access(join(key_path, directory, "ca.key"), F_OK) != 0 && authority.certificate != NULL) {
         fail(key_path, "the key of ca.crt is missing: put it back, or choose a new directory", "");
     }
-    authority.key = read_or_create_key(key_path);
+    authority.key = access(key_path, F_OK) == 0 ? read_or_create_key(key_path) : NULL;
+    for (unsigned i = 0; i < count; i++) {
+        check_trust(directory, &holders[i], authority.key);
+    }
+    authority.key = authority.key != NULL ? authority.key : read_or_create_key(key_path);
     if (authority.certificate == NULL) {
         create_ca(&authority, path, cluster != NULL ? cluster : AUTHORITY_CLUSTER_DEFAULT);
     }

@@ -3,7 +3,9 @@
  *
  *  A1  A key is never replaced. So a renewal changes one file, and a reader never finds a
  *      certificate beside the wrong key.
- *  A2  A file appears complete or not at all. Only the owner can read a key. */
+ *  A2  A file appears complete or not at all. Only the owner can read a key.
+ *  A3  A holder gets no certificate from a CA that its own ca.crt lacks. Nodes reload their files,
+ *      and would reject each other. */
 #ifndef LOCKSTEP_CLI_AUTHORITY_H
 #define LOCKSTEP_CLI_AUTHORITY_H
 
@@ -22,8 +24,9 @@ struct authority_holder {
     const char *host;                          /* a further DNS name or IP address; may be NULL */
 };
 
-/* Create or open it, and lock it. @param cluster  NULL: as before, or the default. */
-struct authority *authority_open(const char *directory, const char *cluster);
+/* Create or open it for these holders, and lock it. @param cluster  NULL: as before, or the default. */
+struct authority *authority_open(const char *directory, const char *cluster,
+                                 const struct authority_holder *holders, unsigned count);
 void authority_close(struct authority *authority);
 const char *authority_cluster(const struct authority *authority);
 

@@ -167,7 +167,8 @@ int cli_certificates(struct cli *cli, int argc, char **argv)
     words.valid_ms = VALID_DAYS_DEFAULT * DAY_MS;
     cli->offline = true;
     cli_parse(cli_certificates_parser(), argc, argv, &words);
-    struct authority *authority = authority_open(words.directory, words.cluster);
+    struct authority *authority =
+        authority_open(words.directory, words.cluster, words.holders, words.count);
     cli_table_begin(&table, 3, (const char *[]){"DIRECTORY", "IDENTITY", "VALID UNTIL"});
     for (unsigned i = 0; i < words.count; i++) {
         struct authority_holder *holder = &words.holders[i];

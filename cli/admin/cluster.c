@@ -7,7 +7,7 @@
 
 #include "cli/cli.h"
 
-enum { KEY_CHECK = 0x500, KEY_WITHOUT, KEY_RAISE_FENCES };
+enum { KEY_CHECK = 0x500, KEY_WITHOUT, KEY_RAISE_FENCES, KEY_FORCE };
 enum { UPGRADE_ATTEMPTS = 50, UPGRADE_PAUSE_MS = 100 };
 
 struct cluster_words {
@@ -16,6 +16,7 @@ struct cluster_words {
     uint64_t node_id; /* transfer: 0 if any will do */
     struct lockstep_member_change change;
     const char *file; /* backup */
+    bool force;
     bool check;
     uint64_t without[LOCKSTEP_MEMBERS_MAX]; /* upgrade: members that are lost for good */
     size_t without_count;
@@ -44,7 +45,8 @@ static void parse_verb(struct cluster_words *words, const char *argument, const 
     words->verb = argument;
     if (!is_verb(words, "status") && !is_verb(words, "transfer") && !is_verb(words, "upgrade") && !is_verb(words, "backup") &&
         !is_change(words)) {
-        argp_error(state, "\"%s\" is not known; allowed are status, transfer, upgrade, backup, replace, add, remove and move", argument);
+        argp_error(state, "\"%s\" is not known; allowed are status, transfer, upgrade, backup, replace, add, remove and move",
+                   cli_escape(argument));
     }
     for (size_t i = 0; i < sizeof changes / sizeof changes[0]; i++) {
         words->change.kind = is_verb(words, changes[i]) ? (enum lockstep_member_change_kind)i : words->change.kind;
@@ -89,8 +91,8 @@ static void check_words(const struct cluster_words *words, const struct argp_sta
     if (is_verb(words, "backup") && (words->file == NULL || words->file[0] == '\0')) {
         argp_error(state, "backup needs the name of a file");
     }
-    if (is_verb(words, "backup") && strcmp(words->file, "-") == 0) {
-        argp_error(state, "backup cannot write to standard output, which may end in the middle; name a file");
+    if (words->force && !is_verb(words, "backup")) {
+        argp_error(state, "--force is for backup only");
     }
     if (is_change(words) && words->change.node_id == 0) {
         argp_error(state, "%s needs a node, for example %s %s", words->verb, words->verb,
@@ -113,6 +115,9 @@ static error_t parse_cluster(int key, char *argument, struct argp_state *state)
         return 0;
     case KEY_CHECK:
         words->check = true;
+        return 0;
+    case KEY_FORCE:
+        words->force = true;
         return 0;
     case KEY_WITHOUT:
         add_without(words, argument, state);
@@ -194,12 +199,13 @@ const struct argp *cli_cluster_parser(void)
         {"without", KEY_WITHOUT, "NODE", 0, "upgrade: skip NODE, which is lost for good; can be repeated", 1},
         {"raise-fences", KEY_RAISE_FENCES, NULL, 0,
          "upgrade: allow fences of more than 32 bits, so that a new or restored cluster continues above them", 1},
+        {"force", KEY_FORCE, NULL, 0, "backup: overwrite FILE even if it is not a backup", 1},
         {0}};
     static const struct argp_child children[] = {{&cli_common_argp, 0, NULL, 0}, {0}};
     static const struct argp argp = {
         .options = argp_options,
         .parser = parse_cluster,
-        .args_doc = "status [--check]\ntransfer [NODE]\nupgrade [--without NODE] [--raise-fences]\nbackup FILE\nreplace NODE\n"
+        .args_doc = "status [--check]\ntransfer [NODE]\nupgrade [--without NODE] [--raise-fences]\nbackup FILE|- [--force]\nreplace NODE\n"
                     "add NODE=PEER/CLIENT\nremove NODE\nmove NODE=PEER/CLIENT",
         .doc = "Show the nodes; or transfer leadership to NODE, or to any node that is up to date; or enable the features of a new "
                "version, after you have installed it on all nodes; or write a backup; or change the members of the cluster.\v"
@@ -208,7 +214,8 @@ const struct argp *cli_cluster_parser(void)
                "It is 119 if a node does not answer, if two nodes lead, or if one does not know another as a member. "
                "Without --check, it is also 122 if an endpoint belongs to another cluster than the first one that answers.\n\n"
                "backup: FILE gets everything that was acknowledged before. It is replaced only when the new backup is complete, "
-               "and only its owner can read it. `lockstepd restore` reads it.\n\n"
+               "and only its owner can read it. `lockstepd restore` reads it. An existing FILE must be empty or a backup. "
+               "Standard output (-), a pipe or a device gets the backup when it is complete; until then it is kept in TMPDIR.\n\n"
                "replace: NODE has lost its data directory. First start it with an empty one and the same settings.\n\n"
                "add: first start the new node with an empty data directory, and with all members and itself in peers. PEER and "
                "CLIENT are its addresses, host:port, for the other nodes and for clients.\n\n"
@@ -229,7 +236,7 @@ int cli_cluster(struct cli *cli, int argc, char **argv)
     int code = is_verb(&words, "status")     ? cli_cluster_status(cli, client, words.check)
                : is_verb(&words, "transfer") ? transfer(&words, client)
                : is_verb(&words, "upgrade")  ? upgrade(&words, client)
-               : is_verb(&words, "backup")   ? cli_backup(cli, client, words.file)
+               : is_verb(&words, "backup")   ? cli_backup(cli, client, words.file, words.force)
                                              : cli_change_members(cli, client, words.verb, &words.change);
     lockstep_client_free(client);
     return code;

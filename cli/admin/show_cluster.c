@@ -197,7 +197,7 @@ static void print_no_leader(const struct lockstep_cluster_status *status)
 static void print_identity(const struct lockstep_cluster_status *status)
 {
     if (status->cluster_name[0] != '\0') {
-        (void)printf("name %s\n", status->cluster_name);
+        cli_print_line(stdout, "name %s", status->cluster_name);
     }
     if (status->formation_id != 0) {
         (void)printf("formation %" PRIu64 "\n", status->formation_id);

@@ -368,7 +368,7 @@ static error_t parse_lock(int key, char *argument, struct argp_state *state)
         return 0;
     case ARGP_KEY_ARG:
         if (run->wanted.key != NULL) {
-            argp_error(state, "\"%s\" comes after KEY; put -- before the command", argument);
+            argp_error(state, "\"%s\" comes after KEY; put -- before the command", cli_escape(argument));
         }
         run->wanted.key = argument;
         return 0;

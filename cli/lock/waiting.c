@@ -77,7 +77,7 @@ static void show(struct waiting *waiting, const char *message)
 {
     if (waiting->shows && strcmp(waiting->shown, message) != 0) {
         (void)snprintf(waiting->shown, sizeof waiting->shown, "%s", message);
-        (void)fprintf(stderr, "lockstep: %s: waiting: %s\n", waiting->key, message);
+        cli_print_line(stderr, "lockstep: %s: waiting: %s", waiting->key, message);
     }
 }
 

@@ -44,6 +44,11 @@ untouched()
     equal "$(sha256sum <"$file")" "$sum" "the former backup"
 }
 
+is_whole()
+{
+    equal "$("$bin/backup_check" holds "$1" kept/3)" "number 3" "the value in $1"
+}
+
 start_cluster 3
 "$bin/backup_check" fill "$LOCKSTEP_ENDPOINTS" 100 || fail "the locks get no values"
 
@@ -97,8 +102,6 @@ expect_code 119 "$lockstep" cluster backup "$dir/files"
 says "is not a regular file"
 expect_code 119 "$lockstep" cluster backup "$dir/missing/state.snap"
 says "cannot open the directory of $dir/missing/state.snap: No such file or directory"
-expect_code 64 "$lockstep" cluster backup -
-says "cannot write to standard output"
 expect_code 64 "$lockstep" cluster backup
 says "needs the name of a file"
 if [ "$(id -u)" != 0 ]; then
@@ -108,6 +111,59 @@ if [ "$(id -u)" != 0 ]; then
     chmod u+w "$dir/files"
 fi
 untouched
+
+story "links are followed, and stay"
+ln -s links/second "$dir/first"
+mkdir "$dir/links"
+ln -s ../linked.snap "$dir/links/second"
+for _ in new existing; do
+    expect_code 0 "$lockstep" cluster backup "$dir/first"
+    [[ -L $dir/first && -L $dir/links/second ]] || fail "a link was replaced"
+    is_whole "$dir/linked.snap"
+done
+ln -s loop "$dir/loop"
+expect_code 119 "$lockstep" cluster backup "$dir/loop"
+
+story "standard output, descriptors and pipes get the backup and nothing else"
+ln -s /proc/self/fd/1 "$dir/output"
+for word in - "$dir/output"; do
+    expect_code 0 "$lockstep" cluster backup "$word"
+    says "everything up to log entry .*, $(stat -c %s "$dir/out") bytes"
+    is_whole "$dir/out"
+done
+[ -L "$dir/output" ] || fail "the link to standard output was replaced"
+"$lockstep" -o json cluster backup - 2>/dev/null | cat >"$dir/piped" || fail "no backup into a pipe"
+is_whole "$dir/piped"
+exec 7>"$dir/deleted"
+rm "$dir/deleted"
+expect_code 0 "$lockstep" cluster backup /dev/fd/7
+is_whole /dev/fd/7
+exec 7>&-
+mkfifo "$dir/fifo"
+cat "$dir/fifo" >"$dir/piped" &
+children+=($!)
+expect_code 0 "$lockstep" cluster backup "$dir/fifo"
+wait $!
+is_whole "$dir/piped"
+
+story "a stream that fails is reported, and a terminal is refused"
+expect_code 0 "$lockstep" cluster backup /dev/null
+expect_code 119 "$lockstep" cluster backup /dev/full
+says "No space left on device"
+expect_code 119 bash -c "'$lockstep' cluster backup - >&-"
+for word in - /dev/tty; do
+    expect_code 64 python3 -c 'import os, pty, sys; sys.exit(os.waitstatus_to_exitcode(pty.spawn(sys.argv[1:])))' \
+        "$lockstep" cluster backup "$word" </dev/null
+    says "is a terminal"
+done
+
+story "only an empty file or a backup is overwritten without --force"
+echo notes >"$dir/notes"
+expect_code 119 "$lockstep" cluster backup "$dir/notes"
+equal "$(head -c 6 "$dir/notes")" notes "a file that is no backup"
+expect_code 0 "$lockstep" cluster backup "$dir/notes" --force
+is_whole "$dir/notes"
+expect_code 0 "$lockstep" cluster backup "$(mktemp -p "$dir")"
 
 story "without a leader, nobody can say what was acknowledged: there is no backup"
 for node in 1 2; do

@@ -117,9 +117,12 @@ int lockstep_access_apply(struct lockstep_client *client, uint64_t version, cons
     return blocking_ask(client, &request, NULL, NULL);
 }
 
-int lockstep_access_password(struct lockstep_client *client, uint64_t version, const char *name,
-                             int64_t keep_old_ms, char ret_password[LOCKSTEP_PASSWORD_BYTES_MAX + 1])
+int lockstep_access_password_with(struct lockstep_client *client, uint64_t version, const char *name,
+                                  int64_t keep_old_ms, lockstep_password_cb store, void *arg)
 {
+    if (store == NULL) {
+        return result_set(LOCKSTEP_INVALID, "store is NULL");
+    }
     if (name == NULL || !rules_name_valid(proto_text(name))) {
         return result_set(LOCKSTEP_INVALID, "name is no section; allowed are 1..%d of a-z, 0-9, - and _",
                           RULES_NAME_BYTES_MAX);
@@ -141,9 +144,25 @@ int lockstep_access_password(struct lockstep_client *client, uint64_t version, c
                                  .digest = {hash.digest, sizeof hash.digest},
                                  .keep_old_ms = (uint64_t)keep_old_ms},
     };
-    int result = blocking_ask(client, &request, NULL, NULL);
+    bool stored = store(arg, password);
+    explicit_bzero(password, sizeof password);
+    return stored ? blocking_ask(client, &request, NULL, NULL)
+                  : result_set(LOCKSTEP_CANCELLED, "the caller could not store the password");
+}
+
+static bool copy_password(void *arg, const char *password)
+{
+    memcpy(arg, password, strlen(password) + 1);
+    return true;
+}
+
+int lockstep_access_password(struct lockstep_client *client, uint64_t version, const char *name,
+                             int64_t keep_old_ms, char ret_password[LOCKSTEP_PASSWORD_BYTES_MAX + 1])
+{
+    char password[PROTO_PASSWORD_BYTES_MAX + 1] = "";
+    int result = lockstep_access_password_with(client, version, name, keep_old_ms, copy_password, password);
     if (result == LOCKSTEP_OK) {
-        memcpy(ret_password, password, strlen(password) + 1);
+        (void)copy_password(ret_password, password);
     }
     explicit_bzero(password, sizeof password);
     return result;

@@ -791,6 +791,17 @@ LOCKSTEP_EXPORT int lockstep_access_apply(struct lockstep_client *client, uint64
 LOCKSTEP_EXPORT int lockstep_access_password(struct lockstep_client *client, uint64_t version, const char *name,
                                              int64_t keep_old_ms, char ret_password[LOCKSTEP_PASSWORD_BYTES_MAX + 1]);
 
+/** Stores a new password, which is terminated. @return false if it could not. */
+typedef bool (*lockstep_password_cb)(void *arg, const char *password);
+/**
+ * Like lockstep_access_password(), but `store` gets the password before the cluster is asked. So earlier passwords end only
+ * when the new one is safe. `store` runs on the calling thread.
+ * @return LOCKSTEP_CANCELLED: `store` returned false, and nothing has changed. Otherwise as lockstep_access_password(); the
+ *         stored password is valid with LOCKSTEP_OK, and may be with LOCKSTEP_UNKNOWN.
+ */
+LOCKSTEP_EXPORT int lockstep_access_password_with(struct lockstep_client *client, uint64_t version, const char *name,
+                                                  int64_t keep_old_ms, lockstep_password_cb store, void *arg);
+
 struct lockstep_identity_row {
     uint64_t sessions_count;
     uint64_t grants_count;

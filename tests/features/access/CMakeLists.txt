@@ -16,3 +16,5 @@ lockstep_test(access_audit_file SOURCES audit_file_test.c LINK lockstep_base LAB
 lockstep_command_test(access_commands COMMAND "${CMAKE_CURRENT_SOURCE_DIR}/commands.sh" LABELS system TIMEOUT 300)
 lockstep_command_test(access_restart COMMAND "${CMAKE_CURRENT_SOURCE_DIR}/restart.sh" LABELS system TIMEOUT 300)
 lockstep_command_test(access_log_fields COMMAND "${CMAKE_CURRENT_SOURCE_DIR}/log_fields.py" LABELS unit)
+lockstep_command_test(access_output COMMAND "${CMAKE_CURRENT_SOURCE_DIR}/output.sh" LABELS system TIMEOUT 300)
+lockstep_executable(owned_lock SOURCES owned_lock.c LINK liblockstep)
