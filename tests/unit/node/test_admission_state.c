@@ -148,7 +148,8 @@ static void values_fill_the_state_and_can_be_removed_again(void **state)
         assert_int_equal(leave_value(&other, key_of(i), 0).status, PROTO_STATUS_OK);
     }
     assert_true(fsm_size(h->core->fsm) < empty_bytes + 4 * KIB);
-    assert_in_range(fill(&writer, &refusal), count - 10, count); /* the other session takes some room */
+    /* The other session takes some room. One large value less leaves room for some small ones. */
+    assert_in_range(fill(&writer, &refusal), count - 10, count + 30);
     harness_destroy(h);
 }
 
