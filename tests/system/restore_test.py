@@ -65,8 +65,8 @@ class BesideAHealthyCluster(RestoreTest):
         # A node without a leader is no obstacle, and it is told because it is in peers.
         first.stop()
         first.data.rename(self.directory / "lost")
-        wait_until("the second to have no leader", lambda: not self.cluster.command(
-            BIN.parent, "cluster", "status", codes=None)["nodes"][1]["leader_id"])
+        wait_until("the second to have no leader",
+                   lambda: "leader=0" in second.log().rpartition("role_changed")[2])
         self.restore(backup, first, says="node 2 at .* runs without a leader")
         first.start()
         self.assert_ends(second, 6, "restored or recovered elsewhere")
