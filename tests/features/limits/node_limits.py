@@ -85,8 +85,13 @@ def all_queues(directory):
     with one_node(directory, queue_total_max="1MiB", connection_queue_max="1MiB",
                   connection_requests_max=65536) as (nodes, bystander):
         # Each of them fills half of its own queue.
-        for _ in range(8):
-            slow_reader(nodes, (kernel_buffer_bytes() + 2**20) // 4096)
+        readers = [slow_reader(nodes, (kernel_buffer_bytes() + 2**20) // 4096) for _ in range(8)]
+        # The node checks the total when it has more for a client. Its queries may all wait by then.
+        administrator = Connection(nodes.endpoints)
+        for reader in readers:
+            bystander.notices_nothing()
+            administrator.call(
+                administrator.request(FORCE_RELEASE, f"large/{reader.session_id}", 0, "an event"))
         closed_for(nodes, "does not read its replies.*queue-total-max")
         bystander.notices_nothing()
 
