@@ -16,7 +16,7 @@ static void log_backup(struct core *core, const struct request *request, const c
 static const char *label_name(const struct core *core)
 {
     uint64_t level = formation_level(core);
-    return level > 2 || level == FSM_LEVEL_MAX ? core->options.cluster_name : NULL;
+    return level > 2 ? core->options.cluster_name : NULL;
 }
 
 void cluster_backup_answer(struct core *core, struct local_time now, struct request *request)
