@@ -56,25 +56,7 @@ void lockstep_access_free(struct lockstep_access *access)
 
 static void *copy_identities(const struct proto_reply *reply)
 {
-    const struct proto_identity_list_reply *from = &reply->body.identity_list;
-    struct {
-        struct lockstep_identity_list list;
-        struct lockstep_identity_row rows[];
-    } *block = calloc(1, sizeof *block + from->count * sizeof block->rows[0]);
-    if (block == NULL) {
-        return NULL;
-    }
-    for (uint32_t i = 0; i < from->count; i++) {
-        struct lockstep_identity_row *row = &block->rows[i];
-        view_text(from->rows[i].identity, row->identity, sizeof row->identity);
-        row->sessions_count = from->rows[i].sessions_count;
-        row->grants_count = from->rows[i].grants_count;
-        row->waits_count = from->rows[i].waits_count;
-        row->password_id = from->rows[i].password_id;
-        row->old_remaining_ms = from->rows[i].old_remaining_ms;
-    }
-    block->list = (struct lockstep_identity_list){.rows = block->rows, .count = from->count, .more = from->more};
-    return block;
+    return view_identity_list(reply);
 }
 
 int lockstep_identity_list(struct lockstep_client *client, const char *after, uint32_t max,

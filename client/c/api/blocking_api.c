@@ -290,19 +290,25 @@ int lockstep_lock_list(struct lockstep_client *client, const char *prefix, const
     return result;
 }
 
-int lockstep_session_get(struct lockstep_client *client, uint64_t session_id, bool stale,
-                         struct lockstep_session_row *ret_row)
+int lockstep_session_describe(struct lockstep_client *client, uint64_t session_id, bool stale,
+                              struct lockstep_session_list **ret_list)
 {
     struct waiter waiter;
     int result;
     RUN(waiter, client->driver, operation_session_get(&waiter.operation, session_id, stale));
     if (result == LOCKSTEP_OK) {
-        struct lockstep_session_list *list = waiter.operation.answer;
-        if (list->count == 1) {
-            *ret_row = list->rows[0];
-        } else {
-            result = result_set(LOCKSTEP_PROTOCOL, "the node answered with %zu sessions instead of one", list->count);
-        }
+        *ret_list = waiter.operation.answer; /* the core accepts only a reply with one row */
+    }
+    return result;
+}
+
+int lockstep_session_get(struct lockstep_client *client, uint64_t session_id, bool stale,
+                         struct lockstep_session_row *ret_row)
+{
+    struct lockstep_session_list *list = NULL;
+    int result = lockstep_session_describe(client, session_id, stale, &list);
+    if (result == LOCKSTEP_OK) {
+        *ret_row = list->rows[0];
         lockstep_session_list_free(list);
     }
     return result;
@@ -337,10 +343,18 @@ int lockstep_force_release(struct lockstep_client *client, const char *key, uint
 {
     struct waiter waiter;
     int result;
-    RUN(waiter, client->driver, operation_force_release(&waiter.operation, key, token, reason));
+    RUN(waiter, client->driver, operation_force_release(&waiter.operation, key, token, reason, false));
     if (result == LOCKSTEP_OK && ret_count != NULL) {
         *ret_count = waiter.operation.number;
     }
+    return result;
+}
+
+int lockstep_force_open(struct lockstep_client *client, const char *key, uint64_t token, const char *reason)
+{
+    struct waiter waiter;
+    int result;
+    RUN(waiter, client->driver, operation_force_release(&waiter.operation, key, token, reason, true));
     return result;
 }
 

@@ -21,6 +21,9 @@ static void take_lock(struct operation *operation, const struct lsc_outcome *out
     operation->lock = NULL;
     if (outcome->result == LOCKSTEP_HELD && outcome->reply != NULL) {
         view_holder(&outcome->reply->body.holder, &operation->holder);
+        if (operation->blocker != NULL) {
+            view_blocker(&outcome->reply->body.holder, operation->blocker);
+        }
     }
 }
 
@@ -116,37 +119,51 @@ static int leave(struct driver *driver)
     return result_set(LOCKSTEP_OK, "%s", "");
 }
 
-int operation_acquire(struct operation *operation, const char *key, const struct lockstep_acquire_options *options)
+static int begin_acquire(struct operation *operation, const struct proto_lock_acquire *body,
+                         const struct lockstep_acquire_options *known)
 {
-    struct proto_lock_acquire body;
     struct boot_time now;
-    int result = options_acquire(key, options, &body);
-    if (result != LOCKSTEP_OK) {
-        return result;
-    }
     struct driver *driver = operation->driver;
-    struct lockstep_acquire_options known = options_acquire_known(options);
-    result = known.cancel == NULL ? LOCKSTEP_OK : cancel_check(known.cancel);
+    int result = known->cancel == NULL ? LOCKSTEP_OK : cancel_check(known->cancel);
     if (result != LOCKSTEP_OK) {
         return result;
     }
     struct lsc_core *core = enter(operation, &now);
     operation->kind = OPERATION_ACQUIRE;
-    operation->lock = lock_create(driver, known.on_lost, known.on_lost_arg);
+    operation->blocker = known->blocker;
+    operation->lock = lock_create(driver, known->on_lost, known->on_lost_arg);
     if (operation->lock == NULL) {
         (void)pthread_mutex_unlock(&driver->mutex);
         return result_set(LOCKSTEP_NO_MEMORY, "no memory for a lock");
     }
-    if (known.cancel != NULL && !driver_watch(driver, &operation->watch, known.cancel)) {
+    if (known->cancel != NULL && !driver_watch(driver, &operation->watch, known->cancel)) {
         end_at_once(operation, LOCKSTEP_CANCELLED);
     } else {
-        struct lsc_call *call = (known.outlast_outages ? lsc_acquire_lasting : lsc_acquire)(
-            core, now, &body, operation->lock, operation, on_done);
+        struct lsc_call *call = (known->outlast_outages ? lsc_acquire_lasting : lsc_acquire)(
+            core, now, body, operation->lock, operation, on_done);
         if (call != NULL) {
             operation->watch.call = call; /* else it has ended, and perhaps is gone */
         }
     }
     return leave(driver);
+}
+
+int operation_acquire(struct operation *operation, const char *key, const struct lockstep_acquire_options *options)
+{
+    struct proto_lock_acquire body;
+    int result = options_acquire(key, options, &body);
+    if (result != LOCKSTEP_OK) {
+        return result;
+    }
+    struct lockstep_acquire_options known = options_acquire_known(options);
+    struct proto_buffer also;
+    proto_buffer_init(&also, PROTO_REQUEST_BODY_BYTES_MAX);
+    result = options_also(&known, &also, &body);
+    if (result == LOCKSTEP_OK) {
+        result = begin_acquire(operation, &body, &known);
+    }
+    proto_buffer_done(&also);
+    return result;
 }
 
 int operation_extend(struct operation *operation, struct lockstep_lock *lock, int64_t ttl_ms)
@@ -275,9 +292,9 @@ int operation_fence_check(struct operation *operation, const char *key, uint64_t
     return result == LOCKSTEP_OK ? ask(operation, OPERATION_NUMBER, &request) : result;
 }
 
-int operation_force_release(struct operation *operation, const char *key, uint64_t token, const char *reason)
+int operation_force_release(struct operation *operation, const char *key, uint64_t token, const char *reason, bool opens)
 {
-    struct proto_request request = {.kind = PROTO_FORCE_RELEASE, .body.force_release = {.token = token}};
+    struct proto_request request = {.kind = PROTO_FORCE_RELEASE, .body.force_release = {.token = token, .opens = opens}};
     int result = options_key(key, &request.body.force_release.key);
     if (result == LOCKSTEP_OK) {
         result = options_reason(reason, &request.body.force_release.reason);

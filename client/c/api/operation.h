@@ -30,6 +30,7 @@ struct operation {
     int result;
     char detail[DETAIL_BYTES];
     struct lockstep_lock *lock;    /* ACQUIRE, on OK */
+    struct lockstep_blocker *blocker; /* ACQUIRE: the caller's, or NULL */
     union {
         struct lockstep_holder holder;          /* ACQUIRE, on HELD */
         char key[PROTO_KEY_BYTES_MAX + 1];      /* LOCK_STATUS: what was asked for */
@@ -54,7 +55,7 @@ int operation_lock_list(struct operation *operation, const char *prefix, const c
 int operation_session_get(struct operation *operation, uint64_t session_id, bool stale);
 int operation_session_list(struct operation *operation, uint64_t after_id, uint32_t max, bool stale);
 int operation_fence_check(struct operation *operation, const char *key, uint64_t fence, bool stale);
-int operation_force_release(struct operation *operation, const char *key, uint64_t token, const char *reason);
+int operation_force_release(struct operation *operation, const char *key, uint64_t token, const char *reason, bool opens);
 int operation_session_kill(struct operation *operation, uint64_t session_id, const char *reason);
 int operation_transfer(struct operation *operation, uint64_t node_id);
 int operation_upgrade(struct operation *operation, const uint64_t *without, size_t without_count, bool raise_fences);

@@ -11,6 +11,7 @@
 
 #include "client/c/core/client_internal.h"
 #include "common/assert.h"
+#include "protocol/keys.h"
 
 /* ---- lists ---- */
 
@@ -98,6 +99,7 @@ struct lsc_call *lsc_call_create(struct lsc_core *core, struct boot_time now, co
         .request = {.kind = request->kind, .stale = request->stale, .body = request->body},
         .operation = operation,
         .in_session = operation->sent_by == PROTO_SESSION,
+        .needs_version_3 = request->kind != 0 && proto_needs_version_3(request->kind, &request->body) != NULL,
         .begun = now,
         .begun_after = core->answers_count,
         .due = boot_after(now, core->config.request_timeout_ms),
@@ -132,6 +134,7 @@ void lsc_call_begin(struct lsc_core *core, struct lsc_call *call)
         list_insert_before(core, list_of_new(call), call, NULL);
     }
     core->calls_count++;
+    core->version_3_calls += call->needs_version_3;
     core->session_calls += call->in_session;
     core->leader_calls += !lsc_call_any_node(call);
     core->calls_due = boot_earlier(core->calls_due, call->due);
@@ -197,6 +200,7 @@ void lsc_call_end(struct lsc_core *core, struct lsc_call *call, const struct lsc
     id_end(core, call);
     call->place = CALL_ENDED;
     core->calls_count--;
+    core->version_3_calls -= call->needs_version_3;
     core->session_calls -= call->in_session;
     core->leader_calls -= !lsc_call_any_node(call);
     if (call->slot != NULL) {
@@ -287,10 +291,16 @@ void lsc_call_unpair(struct lsc_core *core)
     }
 }
 
+static bool is_last_release(const struct lsc_core *core, const struct lsc_call *call)
+{
+    const struct lsc_call *last = core->session.last_release;
+    return call == last || (last != NULL && call->is_part && call->done != NULL && call->user == last->user);
+}
+
 /* An earlier copy of it may have succeeded, together with the close that has ended the session. */
 static bool may_have_closed(const struct lsc_core *core, const struct lsc_call *call)
 {
-    return core->session.close_sent && call == core->session.last_release && call->ambiguous;
+    return core->session.close_sent && is_last_release(core, call) && call->ambiguous;
 }
 
 static void fail_in_session(struct lsc_core *core, struct lsc_call *call, const struct lsc_outcome *outcome)
@@ -327,7 +337,7 @@ static bool is_needed_to_close(const struct lsc_core *core, const struct lsc_cal
 
 static void fail_at_close(struct lsc_core *core, struct lsc_call *call, const struct lsc_outcome *outcome)
 {
-    if (core->closing && core->session.awaits_release && call == core->session.last_release) {
+    if (core->closing && core->session.awaits_release && is_last_release(core, call)) {
         return;
     }
     if (is_needed_to_close(core, call)) {

@@ -33,6 +33,9 @@ static enum admission admit(struct lsc_core *core, struct boot_time now, const s
     if (!core->route.leads && !lsc_call_any_node(call)) {
         return ALL_KEPT_OUT;
     }
+    if (call->needs_version_3 && core->route.version < 3) {
+        return KEPT_OUT; /* call_version V1 */
+    }
     if (!call->in_session || lsc_session_may_pair(core, call)) {
         return ADMITTED;
     }

@@ -153,6 +153,7 @@ void lsc_decide(struct lsc_core *core, struct boot_time now)
     lsc_formation_settle(core, now);
     lsc_grants_settle(core, now);  /* before anything is sent, so that what is given back goes along */
     lsc_route_settle(core, now);
+    lsc_calls_settle_version(core, now);
     lsc_calls_send(core, now);
     flush(core, now);
     settle_close(core, now);

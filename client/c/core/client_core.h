@@ -28,7 +28,7 @@
 
 struct lsc_core;
 struct lsc_call; /* an operation that is under way */
-struct lsc_hold; /* one handle's share of a grant */
+struct lsc_hold; /* one handle's share of a grant; with `also`, of one grant for each key (holds G5) */
 
 /* What the core needs of its driver. They run within the core's functions and must not call any of them. */
 struct lsc_output {
@@ -147,6 +147,7 @@ struct lsc_call *lsc_acquire_lasting(struct lsc_core *core, struct boot_time now
 /* End the acquire with CANCELLED now; what became of it at the cluster is undone in the background. */
 void lsc_acquire_cancel(struct lsc_core *core, struct boot_time now, struct lsc_call *call);
 
+/* With several keys, an extend or a release is one request for each. `done` runs after the last, without a reply. */
 struct lsc_call *lsc_extend(struct lsc_core *core, struct boot_time now, struct lsc_hold *hold, uint64_t ttl_ms, void *user,
                             lsc_done_cb done);
 struct lsc_call *lsc_set_value(struct lsc_core *core, struct boot_time now, struct lsc_hold *hold,
@@ -186,6 +187,9 @@ void lsc_session_share(struct lsc_core *core);
 struct lsc_hold *lsc_hold_adopt(struct lsc_core *core, const char *key, uint64_t token, uint64_t fence, void *hold_user);
 /* Free it; a lock that it still holds is released in the background. */
 void lsc_hold_free(struct lsc_core *core, struct boot_time now, struct lsc_hold *hold);
+size_t lsc_hold_keys_count(const struct lsc_hold *hold);
+/* Of its key with this index, only for the three functions below; NULL if there is none. Index 0 is the hold itself. */
+const struct lsc_hold *lsc_hold_part(const struct lsc_hold *hold, size_t index);
 const char *lsc_hold_key(const struct lsc_hold *hold);
 uint64_t lsc_hold_token(const struct lsc_hold *hold);
 uint64_t lsc_hold_fence(const struct lsc_hold *hold);

@@ -6,6 +6,7 @@
  *   client_core.c         the connection, the time, the end; a turn after every input
  *   reply_received.c      what a reply or an event changes
  *   call_send.c           which requests go out now
+ *   call_version.c        what becomes of requests that the connection's version cannot carry
  *   route.c               which node to talk to
  *   route_race.c          whether the leader answers as soon as the first endpoint
  *   route_relay.c         whether to go through a follower
@@ -106,6 +107,7 @@ struct lsc_call {
     bool in_session;        /* SESSION operations, and the wait for a session to be there */
     bool waits_for_session; /* nothing to send: ends when the session is open */
     bool verifies;          /* a query of verify.c */
+    bool needs_version_3;
     bool finished;          /* in core->finished */
     bool abandoned;         /* an acquire whose caller has gone: what it gets is given back */
     bool lasting;           /* an acquire that no outage ends (call_due E4) */
@@ -123,6 +125,7 @@ struct lsc_call {
     struct boot_time limited_since; /* a node refuses it for a limit; BOOT_NEVER: none does */
     struct lsc_grant *grant;   /* of extend, release, set_value; counted */
     void *hold_user;           /* of acquire */
+    bool is_part;              /* it changes one key of a lock with several; the calls for the others have the same `user` */
     void *user;
     lsc_done_cb done; /* NULL: nobody waits for it (any more) */
     struct lsc_call **slot; /* it opens, renews or closes the session, which refers to it here until it ends; or NULL */
@@ -180,6 +183,8 @@ struct route {
     struct boot_time avoid_until;
     /* of the node that is connected */
     uint64_t version; /* of the protocol, as agreed */
+    struct boot_time ready_at; /* of its hello, */
+    uint64_t ready_after;      /* and how many calls had begun by then */
     uint64_t formation_id; /* 0: it did not name one */
     uint64_t node_id;
     uint64_t leader_id; /* whom it takes for the leader */
@@ -307,6 +312,7 @@ struct lsc_grant {
 struct lsc_hold {
     struct lsc_hold *next, *prev; /* in its grant */
     struct lsc_grant *grant;
+    struct lsc_hold *whole, *also; /* the first and the next part of its lock (holds G5) */
     bool released; /* asked for, or owed and sent */
     bool told;     /* it is lost, */
     enum lockstep_lost_reason lost; /* not 0: it is in core->losses */
@@ -332,6 +338,7 @@ struct lsc_core {
     unsigned calls_count;
     unsigned session_calls; /* calls that need a session */
     unsigned leader_calls;  /* calls that only a leader answers */
+    unsigned version_3_calls;
     unsigned sent_count;
     uint64_t next_id;
     struct answered answered; /* of the ids above the floor */
@@ -444,6 +451,9 @@ void lsc_acquire_abandon(struct lsc_core *core, struct boot_time now, struct lsc
 void lsc_acquires_abandon(struct lsc_core *core, struct boot_time now, bool lasting_only, int result,
                           const char *detail);
 
+/* call_version.c */
+void lsc_calls_settle_version(struct lsc_core *core, struct boot_time now);
+
 /* call_send.c */
 void lsc_calls_send(struct lsc_core *core, struct boot_time now);
 
@@ -555,7 +565,9 @@ struct boot_time lsc_session_local(const struct lsc_core *core);
 struct boot_time lsc_session_deadline(const struct lsc_core *core);
 
 /* holds.c */
-struct lsc_hold *lsc_grant_received(struct lsc_core *core, const struct lsc_call *call, const struct proto_reply *reply);
+/* The grant of one key. Its hold becomes the last part of `whole`, unless that is NULL. */
+struct lsc_hold *lsc_grant_received(struct lsc_core *core, const struct lsc_call *call, struct proto_bytes key,
+                                    const struct proto_reply *reply, struct lsc_hold *whole);
 void lsc_grant_extended(struct lsc_core *core, const struct lsc_call *call, const struct proto_reply *reply);
 void lsc_grant_sent(struct lsc_core *core, struct lsc_call *call);
 void lsc_grant_unref(struct lsc_core *core, struct lsc_grant *grant);

@@ -66,8 +66,7 @@ int handle_parse(struct handle *ret, const char *text)
     }
     size_t length = fine ? strnlen(at, PROTO_KEY_BYTES_MAX + 1) : 0;
     fine = fine && length > 0 && length <= PROTO_KEY_BYTES_MAX && handle.session_id > 0 && handle.token > 0 &&
-           proto_key_valid((struct proto_bytes){(const uint8_t *)at, (uint32_t)length}) &&
-           proto_key_is_plain((struct proto_bytes){(const uint8_t *)at, (uint32_t)length});
+           proto_key_valid((struct proto_bytes){(const uint8_t *)at, (uint32_t)length});
     if (!fine) {
         return result_set(LOCKSTEP_INVALID, "handle: not of the form ls1-SESSION-SECRET-TOKEN-FENCE-KEY");
     }

@@ -6,7 +6,11 @@
  *  G3  A grant whose certain time ran out may still live at the cluster. When the time has passed, so that its holders have
  *      surely stopped, they are released there; not before, because they may be at work until then.
  *  G4  A hold that was lost never becomes certain again, even if the session turns out to live: its user was told. A new
- *      acquire (reentrant) that the cluster answers with the same token is a new hold, and certain by itself. */
+ *      acquire (reentrant) that the cluster answers with the same token is a new hold, and certain by itself.
+ *  G5  A lock of several keys is a chain of holds, its parts, one for each grant. Its user has the first. It is certain as long
+ *      as all parts are. If one is lost, all are, and the user is told once.
+ *  G6  The other parts are then released as in G3, because the user may still be at work on their keys; or earlier, when the
+ *      user frees a lock that has no certain time left. */
 #include <stdlib.h>
 #include <string.h>
 
@@ -162,9 +166,20 @@ static void owe(struct lsc_core *core, struct lsc_hold *hold, struct boot_time u
 
 static void hold_lose(struct lsc_core *core, struct lsc_hold *hold, enum lockstep_lost_reason reason)
 {
+    struct lsc_hold *whole = hold->whole;
+    if (!whole->told) {
+        whole->lost = reason;
+        TAILQ_INSERT_TAIL(&core->losses, whole, in_losses);
+    }
     hold->told = true;
-    hold->lost = reason;
-    TAILQ_INSERT_TAIL(&core->losses, hold, in_losses);
+    for (struct lsc_hold *part = whole; part != NULL; part = part->also) { /* G5 */
+        if (!part->told) {
+            LOCKSTEP_ASSERT(!part->released);
+            part->told = true;
+            part->until = certain_until(core, part->grant);
+            owe(core, part, part->until); /* G6 */
+        }
+    }
 }
 
 void lsc_grant_lose(struct lsc_core *core, struct lsc_grant *grant, enum grant_state state,
@@ -302,7 +317,7 @@ static struct lsc_hold *hold_create(struct lsc_grant *grant, void *user)
     if (hold == NULL) {
         return NULL;
     }
-    *hold = (struct lsc_hold){.next = grant->first_hold, .grant = grant, .user = user};
+    *hold = (struct lsc_hold){.next = grant->first_hold, .grant = grant, .whole = hold, .user = user};
     if (grant->first_hold != NULL) {
         grant->first_hold->prev = hold;
     }
@@ -341,7 +356,8 @@ static void join(const struct lsc_core *core, const struct lsc_call *call, struc
 }
 
 /* The grant that an acquire was answered with, for the first time or again. */
-static struct lsc_grant *grant_of(struct lsc_core *core, const struct lsc_call *call, const struct proto_reply *reply)
+static struct lsc_grant *grant_of(struct lsc_core *core, const struct lsc_call *call, struct proto_bytes key,
+                                  const struct proto_reply *reply)
 {
     const struct proto_lock_acquire *body = &call->request.body.lock_acquire;
     const struct proto_grant_reply *granted = &reply->body.grant;
@@ -353,7 +369,7 @@ static struct lsc_grant *grant_of(struct lsc_core *core, const struct lsc_call *
         return grant;
     }
     if (grant == NULL) {
-        grant = grant_create(core, body->key.data, body->key.size, granted->token);
+        grant = grant_create(core, key.data, key.size, granted->token);
     }
     if (grant == NULL) {
         return NULL;
@@ -372,9 +388,20 @@ static struct lsc_grant *grant_of(struct lsc_core *core, const struct lsc_call *
     return grant;
 }
 
-struct lsc_hold *lsc_grant_received(struct lsc_core *core, const struct lsc_call *call, const struct proto_reply *reply)
+static void add_part(struct lsc_hold *whole, struct lsc_hold *part)
 {
-    struct lsc_grant *grant = grant_of(core, call, reply);
+    struct lsc_hold *last = whole;
+    while (last->also != NULL) {
+        last = last->also;
+    }
+    last->also = part;
+    part->whole = whole;
+}
+
+struct lsc_hold *lsc_grant_received(struct lsc_core *core, const struct lsc_call *call, struct proto_bytes key,
+                                    const struct proto_reply *reply, struct lsc_hold *whole)
+{
+    struct lsc_grant *grant = grant_of(core, call, key, reply);
     if (grant == NULL) {
         return NULL;
     }
@@ -387,8 +414,13 @@ struct lsc_hold *lsc_grant_received(struct lsc_core *core, const struct lsc_call
     lsc_session_learn(core, reply->body.grant.deadline, reply->time);
     core->session.loss_told = false; /* if the certain time is over already, this grant has not been told */
     struct lsc_hold *hold = hold_create(grant, call->hold_user);
+    if (hold != NULL && whole != NULL) {
+        add_part(whole, hold);
+    }
     if (hold != NULL && grant->state == GRANT_ENDED) {
         hold_lose(core, hold, LOCKSTEP_LOST_ENDED); /* what was heard of its end came before the answer to its acquire */
+    } else if (hold != NULL && hold->whole->told) {
+        hold_lose(core, hold->whole, LOCKSTEP_LOST_ENDED);
     }
     watch_lease(core, grant);
     lsc_grant_unref(core, grant);
@@ -452,10 +484,13 @@ bool lsc_hold_let_go(struct lsc_core *core, struct lsc_hold *hold)
     return true;
 }
 
-void lsc_hold_drop(struct lsc_core *core, struct boot_time now, struct lsc_hold *hold)
+static void drop_part(struct lsc_core *core, struct boot_time now, struct lsc_hold *hold, bool pays_now)
 {
     struct lsc_grant *grant = hold->grant;
     bool holds = !hold->released && !hold->told && grant->state == GRANT_HELD;
+    if (pays_now && hold->owed) {
+        holds = lsc_hold_let_go(core, hold);
+    }
     if (holds && grant->session_id == core->session.id) {
         release_later(core, now, grant);
     } /* else it ends by itself, or its release is owed by the grant, or the core is closing and it was silenced */
@@ -468,6 +503,37 @@ void lsc_hold_drop(struct lsc_core *core, struct boot_time now, struct lsc_hold 
     }
     free(hold);
     lsc_grant_unref(core, grant);
+}
+
+void lsc_hold_drop(struct lsc_core *core, struct boot_time now, struct lsc_hold *hold)
+{
+    LOCKSTEP_ASSERT(hold->whole == hold);
+    bool pays_now = false; /* G6 */
+    for (const struct lsc_hold *part = hold; part != NULL; part = part->also) {
+        pays_now |= part->grant->state == GRANT_ENDED && !core->closing;
+    }
+    struct lsc_hold *next = NULL;
+    for (struct lsc_hold *part = hold; part != NULL; part = next) {
+        next = part->also;
+        drop_part(core, now, part, pays_now);
+    }
+}
+
+size_t lsc_hold_keys_count(const struct lsc_hold *hold)
+{
+    size_t count = 0;
+    for (; hold != NULL; hold = hold->also) {
+        count++;
+    }
+    return count;
+}
+
+const struct lsc_hold *lsc_hold_part(const struct lsc_hold *hold, size_t index)
+{
+    for (; hold != NULL && index > 0; index--) {
+        hold = hold->also;
+    }
+    return hold;
 }
 
 const char *lsc_hold_key(const struct lsc_hold *hold)
@@ -490,7 +556,7 @@ uint64_t lsc_hold_session_id(const struct lsc_hold *hold)
     return hold->grant->session_id;
 }
 
-uint64_t lsc_hold_remaining_ms(const struct lsc_core *core, struct boot_time now, const struct lsc_hold *hold)
+static uint64_t part_remaining_ms(const struct lsc_core *core, struct boot_time now, const struct lsc_hold *hold)
 {
     if (hold->released) {
         return 0;
@@ -498,6 +564,16 @@ uint64_t lsc_hold_remaining_ms(const struct lsc_core *core, struct boot_time now
     /* Of a lost one never more than was left when it was told, and less if an extend that was on its way made it less. */
     struct boot_time until = certain_until(core, hold->grant);
     return boot_until(now, hold->told ? boot_earlier(hold->until, until) : until);
+}
+
+uint64_t lsc_hold_remaining_ms(const struct lsc_core *core, struct boot_time now, const struct lsc_hold *hold)
+{
+    uint64_t least_ms = UINT64_MAX;
+    for (const struct lsc_hold *part = hold; part != NULL; part = part->also) { /* G5 */
+        uint64_t part_ms = part_remaining_ms(core, now, part);
+        least_ms = part_ms < least_ms ? part_ms : least_ms;
+    }
+    return least_ms;
 }
 
 bool lsc_hold_is_live(const struct lsc_core *core, const struct lsc_hold *hold)

@@ -14,6 +14,7 @@
 #include "common/text/character.h"
 #include "common/text/host_port.h"
 #include "protocol/decode.h"
+#include "protocol/keys.h"
 
 enum { PORT_DEFAULT = 7400, PORT_BYTES_MAX = 6 /* ":7400" and more */ };
 
@@ -21,6 +22,9 @@ enum { PORT_DEFAULT = 7400, PORT_BYTES_MAX = 6 /* ":7400" and more */ };
 #define SAME(name) \
     _Static_assert((uint64_t)LOCKSTEP_##name == (uint64_t)PROTO_##name, "lockstep.h and protocol/limits.h agree on " #name)
 SAME(KEY_BYTES_MAX);
+SAME(KEYS_MAX);
+SAME(NOTE_BYTES_MAX);
+SAME(MIN_HOLD_MS_MAX);
 SAME(OWNER_BYTES_MAX);
 SAME(VALUE_BYTES_MAX);
 SAME(REASON_BYTES_MAX);
@@ -260,19 +264,17 @@ void options_done(struct client_options *options)
 
 /* ---- operations ---- */
 
-#define KEY_CHARACTERS "[A-Za-z0-9._:/@-]"
+#define KEY_CHARACTERS "UTF-8 without control characters, line separators and marks of text direction"
 
 /* Not an empty one. An error names the first character that no key has. */
 static int key_characters(const char *name, struct proto_bytes key)
 {
     char character[TEXT_CHARACTER_BYTES_MAX];
-    if (proto_key_is_plain(key)) {
+    uint32_t valid_bytes = proto_key_valid_bytes(key);
+    if (valid_bytes == key.size) {
         return LOCKSTEP_OK;
     }
-    const char *at = (const char *)key.data;
-    while (proto_key_is_plain((struct proto_bytes){(const uint8_t *)at, 1})) {
-        at++;
-    }
+    const char *at = (const char *)key.data + valid_bytes;
     return result_set(LOCKSTEP_INVALID, "%s: \"%.100s\" has %s; allowed: " KEY_CHARACTERS, name,
                       (const char *)key.data, text_character(at, character));
 }
@@ -401,6 +403,47 @@ static int choose_mode(const struct lockstep_acquire_options *options, struct pr
     return LOCKSTEP_OK;
 }
 
+static int choose_note(const struct lockstep_acquire_options *options, struct proto_lock_acquire *ret_body)
+{
+    if (options->note_bytes > PROTO_NOTE_BYTES_MAX) {
+        return result_set(LOCKSTEP_INVALID, "note has %zu bytes; allowed are 0..%d", options->note_bytes, PROTO_NOTE_BYTES_MAX);
+    }
+    if (options->note == NULL && options->note_bytes > 0) {
+        return result_set(LOCKSTEP_INVALID, "note is NULL, but note_bytes is %zu", options->note_bytes);
+    }
+    ret_body->note = (struct proto_bytes){options->note, (uint32_t)options->note_bytes};
+    return LOCKSTEP_OK;
+}
+
+static int check_conflict(const struct proto_lock_acquire *body)
+{
+    const char *conflict = proto_acquire_conflict(body);
+    return conflict == NULL ? LOCKSTEP_OK : result_set(LOCKSTEP_INVALID, "%s", conflict);
+}
+
+int options_also(const struct lockstep_acquire_options *known, struct proto_buffer *also, struct proto_lock_acquire *body)
+{
+    if (known->also_count == 0) {
+        return LOCKSTEP_OK;
+    }
+    if (known->also == NULL || known->also_count >= PROTO_KEYS_MAX) {
+        return result_set(LOCKSTEP_INVALID, "also is NULL, or has more than %d keys", PROTO_KEYS_MAX - 1);
+    }
+    for (size_t i = 0; i < known->also_count; i++) {
+        struct proto_bytes key;
+        int result = options_key(known->also[i], &key);
+        if (result != LOCKSTEP_OK) {
+            return result;
+        }
+        proto_keys_append(also, key);
+    }
+    if (also->failed) {
+        return result_set(LOCKSTEP_NO_MEMORY, "no memory for the keys");
+    }
+    body->also = (struct proto_bytes){also->data, (uint32_t)also->size};
+    return check_conflict(body);
+}
+
 int options_acquire(const char *key, const struct lockstep_acquire_options *options, struct proto_lock_acquire *ret_body)
 {
     if (options != NULL && options->size < offsetof(struct lockstep_acquire_options, permits)) {
@@ -421,5 +464,14 @@ int options_acquire(const char *key, const struct lockstep_acquire_options *opti
     if (result == LOCKSTEP_OK) {
         result = options_value(known.value, known.value_bytes, &ret_body->value);
     }
-    return result;
+    if (result == LOCKSTEP_OK) {
+        result = choose_note(&known, ret_body);
+    }
+    if (result == LOCKSTEP_OK) {
+        result = in_range("min_hold_ms", known.min_hold_ms, 0, LOCKSTEP_MIN_HOLD_MS_MAX, &ret_body->min_hold_ms);
+    }
+    if (result == LOCKSTEP_OK && known.blocker != NULL && known.blocker->size < offsetof(struct lockstep_blocker, held_ms)) {
+        result = result_set(LOCKSTEP_INVALID, "blocker: set its size to sizeof(struct lockstep_blocker)");
+    }
+    return result == LOCKSTEP_OK ? check_conflict(ret_body) : result;
 }

@@ -27,6 +27,8 @@ void options_done(struct client_options *options);
 
 /* The body of an acquire; its strings are the caller's. `options` may be NULL. */
 int options_acquire(const char *key, const struct lockstep_acquire_options *options, struct proto_lock_acquire *ret_body);
+/* Then add its further keys to it. They are in `also`, an empty buffer of the caller. */
+int options_also(const struct lockstep_acquire_options *known, struct proto_buffer *also, struct proto_lock_acquire *body);
 /* The options as this version knows them, whatever the caller's header knew. */
 struct lockstep_acquire_options options_acquire_known(const struct lockstep_acquire_options *options);
 

@@ -6,6 +6,7 @@
 
 #include "client/c/core/client_internal.h"
 #include "common/assert.h"
+#include "protocol/keys.h"
 
 enum { RETRY_MS = 50 }; /* if the node names no time to come back */
 
@@ -20,6 +21,22 @@ static const char *copy_text(struct proto_bytes text, char *buffer, size_t size)
     return buffer;
 }
 
+static const char *cause_of(uint32_t blocked_by)
+{
+    switch (blocked_by) {
+    case PROTO_BLOCKED_BY_LOCK_DELAY:
+        return ", whose lock-delay keeps the key closed";
+    case PROTO_BLOCKED_BY_MIN_HOLD:
+        return ", whose min_hold keeps the key closed";
+    case PROTO_BLOCKED_BY_QUIET_TIME:
+        return "; the quiet time after a restore keeps the key closed";
+    case PROTO_BLOCKED_BY_QUEUE:
+        return "; the key is free, but others wait for it";
+    default:
+        return "";
+    }
+}
+
 static const char *detail_of(const struct proto_reply *reply, char *buffer, size_t size)
 {
     char text[DETAIL_BYTES];
@@ -28,9 +45,9 @@ static const char *detail_of(const struct proto_reply *reply, char *buffer, size
     case PROTO_STATUS_STALE_FENCE:
         return "";
     case PROTO_STATUS_HELD:
-        (void)snprintf(buffer, size, "held by \"%.128s\", session %llu",
+        (void)snprintf(buffer, size, "held by \"%.128s\", session %llu%s",
                        copy_text(reply->body.holder.owner, text, sizeof(text)),
-                       (unsigned long long)reply->body.holder.session_id);
+                       (unsigned long long)reply->body.holder.session_id, cause_of(reply->body.holder.blocked_by));
         return buffer;
     default:
         return copy_text(reply->body.refusal.detail, buffer, size);
@@ -77,21 +94,43 @@ static void on_limit(struct lsc_core *core, struct boot_time now, struct lsc_cal
 
 /* ---- answered ---- */
 
+/* One hold for all keys of the acquire. Without memory for any of them, all are released: then NULL. */
+static struct lsc_hold *take_grants(struct lsc_core *core, struct boot_time now, const struct lsc_call *call,
+                                    const struct proto_reply *granted)
+{
+    struct proto_keys keys;
+    struct proto_reply reply = *granted;
+    struct lsc_hold *whole = NULL;
+    bool is_complete = true;
+    proto_acquire_keys(&call->request.body.lock_acquire, &keys);
+    for (uint32_t i = 0; i < keys.count; i++) {
+        struct lsc_hold *part = lsc_grant_received(core, call, keys.list[i], &reply, whole);
+        if (part == NULL) {
+            struct proto_request release = {.kind = PROTO_LOCK_RELEASE,
+                                            .body.lock_release = {.key = keys.list[i], .token = reply.body.grant.token}};
+            (void)lsc_call_background(core, now, &release, NULL, NULL);
+            is_complete = false;
+        }
+        whole = whole == NULL ? part : whole;
+        reply.body.grant.fence = ++reply.body.grant.token;
+    }
+    if (!is_complete && whole != NULL) {
+        lsc_hold_drop(core, now, whole);
+    }
+    return is_complete ? whole : NULL;
+}
+
 static void on_granted(struct lsc_core *core, struct boot_time now, struct lsc_call *call, struct lsc_outcome *outcome)
 {
-    struct lsc_hold *hold = lsc_grant_received(core, call, outcome->reply);
+    struct lsc_hold *hold = take_grants(core, now, call, outcome->reply);
     if (hold == NULL) {
-        struct proto_request release = {.kind = PROTO_LOCK_RELEASE,
-                                        .body.lock_release = {.key = call->request.body.lock_acquire.key,
-                                                              .token = outcome->reply->body.grant.token}};
-        (void)lsc_call_background(core, now, &release, NULL, NULL);
         outcome->result = LOCKSTEP_NO_MEMORY;
     } else if (call->done == NULL) {
         lsc_hold_drop(core, now, hold); /* its caller has gone (call_due E3) */
     } else {
         outcome->hold = hold;
-        if (call->ambiguous) {
-            lsc_verify_grant(core, now, hold->grant); /* granted perhaps long ago, and taken away since */
+        for (const struct lsc_hold *part = hold; part != NULL && call->ambiguous; part = part->also) {
+            lsc_verify_grant(core, now, part->grant); /* granted perhaps long ago, and taken away since */
         }
     }
 }
@@ -242,6 +281,10 @@ static bool makes_sense(const struct lsc_core *core, const struct lsc_call *call
     case PROTO_SESSION_GET:
         return reply->body.session_list.count == 1;
     case PROTO_LOCK_ACQUIRE:
+        if (call->request.body.lock_acquire.also.size > 0 &&
+            (reply->body.grant.holds != 1 || reply->body.grant.token > UINT64_MAX - PROTO_KEYS_MAX)) {
+            return false;
+        }
         return reply->body.grant.token != 0 && reply->body.grant.holds != 0 && call != core->session.paired;
     case PROTO_LOCK_EXTEND:
         return reply->body.grant.token == call->request.body.lock_extend.token && reply->body.grant.holds != 0;

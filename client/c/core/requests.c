@@ -1,4 +1,6 @@
 /* What a caller can ask for: locks, the session, queries. Makes it a request, and lets a turn follow. Owns no state. */
+#include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 
 #include "client/c/core/client_internal.h"
@@ -95,19 +97,113 @@ static struct lsc_call *change(struct lsc_core *core, struct boot_time now, cons
     return start(core, now, lsc_call_create(core, now, request, hold->grant), user, done);
 }
 
+static struct proto_request extend_of(const struct lsc_grant *grant, uint64_t ttl_ms)
+{
+    return (struct proto_request){.kind = PROTO_LOCK_EXTEND,
+                                  .body.lock_extend = {.key = key_of(grant), .token = grant->token, .ttl_ms = ttl_ms}};
+}
+
+/* ---- several keys: one call for each part, and one result for the caller ---- */
+
+struct joint {
+    size_t pending;
+    bool has_result;
+    int result;
+    char detail[DETAIL_BYTES];
+    void *user;
+    lsc_done_cb done;
+};
+
+static bool is_loss(int result)
+{
+    return result == LOCKSTEP_NOT_HELD || result == LOCKSTEP_SESSION_LOST;
+}
+
+/* The loss of one part is the loss of the lock. Any other mix of results is neither done nor not done. */
+static void part_done(void *user, const struct lsc_outcome *outcome)
+{
+    struct joint *joint = user;
+    if (!joint->has_result || (is_loss(outcome->result) && !is_loss(joint->result))) {
+        joint->result = outcome->result;
+        joint->detail[0] = '\0';
+    } else if (outcome->result != joint->result && !is_loss(joint->result)) {
+        joint->result = LOCKSTEP_UNKNOWN;
+    }
+    joint->has_result = true;
+    if (joint->detail[0] == '\0' && (!is_loss(joint->result) || is_loss(outcome->result))) {
+        (void)snprintf(joint->detail, sizeof(joint->detail), "%s", outcome->detail);
+    }
+    if (--joint->pending == 0) {
+        joint->done(joint->user, &(struct lsc_outcome){.result = joint->result, .detail = joint->detail});
+        free(joint);
+    }
+}
+
+static struct lsc_call *begin_part(struct lsc_core *core, struct boot_time now, struct lsc_hold *part, enum proto_kind kind,
+                                   uint64_t ttl_ms, struct joint *joint)
+{
+    bool releases = kind == PROTO_LOCK_RELEASE;
+    int ended = known_end(core, part);
+    bool was_held = releases ? lsc_hold_let_go(core, part) : !part->released && !part->told;
+    if (!was_held || ended != LOCKSTEP_OK) {
+        return answer_at_once(was_held ? ended : LOCKSTEP_NOT_HELD, joint, part_done);
+    }
+    struct proto_request request = releases ? lsc_release_of(part->grant) : extend_of(part->grant, ttl_ms);
+    struct lsc_call *call = lsc_call_create(core, now, &request, part->grant);
+    if (call == NULL) {
+        return answer_at_once(LOCKSTEP_NO_MEMORY, joint, part_done);
+    }
+    LOCKSTEP_ASSERT(!core->closing);
+    call->is_part = true;
+    call->user = joint;
+    call->done = part_done;
+    lsc_call_begin(core, call);
+    core->session.last_release = releases ? call : core->session.last_release;
+    return call;
+}
+
+/* All calls begin before the turn, so that they go out together. */
+static struct lsc_call *start_parts(struct lsc_core *core, struct boot_time now, struct lsc_hold *hold, enum proto_kind kind,
+                                    uint64_t ttl_ms, void *user, lsc_done_cb done)
+{
+    struct lsc_call *calls[PROTO_KEYS_MAX];
+    size_t count = 0;
+    struct joint *joint = malloc(sizeof(*joint));
+    if (joint == NULL) {
+        return answer_at_once(LOCKSTEP_NO_MEMORY, user, done);
+    }
+    *joint = (struct joint){.pending = lsc_hold_keys_count(hold), .user = user, .done = done};
+    for (struct lsc_hold *part = hold; part != NULL; part = part->also) {
+        calls[count++] = begin_part(core, now, part, kind, ttl_ms, joint);
+    }
+    lsc_decide(core, now);
+    struct lsc_call *untold = NULL;
+    for (size_t i = 0; i < count; i++) {
+        untold = calls[i] != NULL && calls[i]->done != NULL ? calls[i] : untold;
+    }
+    lsc_deliver(core);
+    return untold;
+}
+
+/* ---- what a holder asks for ---- */
+
 struct lsc_call *lsc_extend(struct lsc_core *core, struct boot_time now, struct lsc_hold *hold, uint64_t ttl_ms, void *user,
                             lsc_done_cb done)
 {
-    struct proto_request request = {
-        .kind = PROTO_LOCK_EXTEND,
-        .body.lock_extend = {.key = key_of(hold->grant), .token = hold->grant->token, .ttl_ms = ttl_ms},
-    };
+    if (hold->also != NULL) {
+        return start_parts(core, now, hold, PROTO_LOCK_EXTEND, ttl_ms, user, done);
+    }
+    struct proto_request request = extend_of(hold->grant, ttl_ms);
     return change(core, now, hold, &request, user, done);
 }
 
 struct lsc_call *lsc_set_value(struct lsc_core *core, struct boot_time now, struct lsc_hold *hold,
                                struct proto_bytes value, void *user, lsc_done_cb done)
 {
+    if (hold->also != NULL) {
+        done(user, &(struct lsc_outcome){.result = LOCKSTEP_INVALID, .detail = "a lock of several keys has no value"});
+        return NULL;
+    }
     struct proto_request request = {
         .kind = PROTO_LOCK_SET_VALUE,
         .body.lock_set_value = {.key = key_of(hold->grant), .token = hold->grant->token, .value = value},
@@ -118,6 +214,9 @@ struct lsc_call *lsc_set_value(struct lsc_core *core, struct boot_time now, stru
 struct lsc_call *lsc_release(struct lsc_core *core, struct boot_time now, struct lsc_hold *hold, void *user,
                              lsc_done_cb done)
 {
+    if (hold->also != NULL) {
+        return start_parts(core, now, hold, PROTO_LOCK_RELEASE, 0, user, done);
+    }
     int ended = known_end(core, hold);
     bool was_held = lsc_hold_let_go(core, hold);
     if (!was_held || ended != LOCKSTEP_OK) {

@@ -3,6 +3,9 @@
 
 #include <stdarg.h>
 #include <stdio.h>
+#include <string.h>
+
+#include "common/utf8.h"
 
 /*    name             outcome   text */
 #define RESULTS(X)                                                                                       \
@@ -74,16 +77,43 @@ const char *lockstep_error_message(void)
     return sentence;
 }
 
+/* A sentence quotes keys, owners and nodes, and ends up in terminals and logs. */
+static void escape_into_sentence(const char *text)
+{
+    size_t used = 0;
+    while (*text != '\0') {
+        char escape[sizeof("\\u00000000")];
+        uint32_t point = 0;
+        size_t taken = utf8_decode(text, UTF8_BYTES_MAX, &point);
+        const char *piece = text;
+        size_t length = taken;
+        if (taken == 0 || utf8_is_unsafe(point)) {
+            piece = escape;
+            length = (size_t)(taken <= 1 ? snprintf(escape, sizeof(escape), "\\x%02X", (unsigned char)*text)
+                                         : snprintf(escape, sizeof(escape), "\\u%04X", (unsigned)point));
+        }
+        if (used + length >= sizeof(sentence)) {
+            break;
+        }
+        memcpy(sentence + used, piece, length);
+        used += length;
+        text += taken == 0 ? 1 : taken;
+    }
+    sentence[used] = '\0';
+}
+
 int result_set(int result, const char *format, ...)
 {
     if (result == LOCKSTEP_OK) {
         sentence[0] = '\0';
         return result;
     }
+    char text[DETAIL_BYTES];
     va_list arguments;
     va_start(arguments, format);
-    (void)vsnprintf(sentence, sizeof(sentence), format, arguments); /* a longer one is cut */
+    (void)vsnprintf(text, sizeof(text), format, arguments); /* a longer one is cut */
     va_end(arguments);
+    escape_into_sentence(text);
     return result;
 }
 

@@ -299,6 +299,8 @@ static void ready(struct lsc_core *core, struct boot_time now, const struct prot
     struct route *route = &core->route;
     route->state = ROUTE_READY;
     route->version = hello->version;
+    route->ready_at = now;
+    route->ready_after = core->calls_begun;
     route->features = hello->features;
     route->doubted &= ~lsc_route_bit(route, route->target);
     route->last_reached = route->target;

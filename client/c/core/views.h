@@ -7,6 +7,9 @@
 #include "protocol/message.h"
 
 void view_holder(const struct proto_holder *holder, struct lockstep_holder *ret);
+/* Writes as much as `blocker->size` says. */
+void view_blocker(const struct proto_holder *holder, struct lockstep_blocker *blocker);
+struct lockstep_identity_list *view_identity_list(const struct proto_reply *reply);
 struct lockstep_lock_status *view_lock_status(const char *key, const struct proto_reply *reply);
 struct lockstep_lock_list *view_lock_list(const struct proto_reply *reply);
 struct lockstep_session_list *view_session_list(const struct proto_reply *reply);

@@ -14,6 +14,7 @@
  *  - Strings are null-terminated. The library copies those that it gets. Times are milliseconds, durations are int64_t.
  *  - Local time continues while the machine sleeps. A time daemon that corrects the wall clock cannot slow it: each step of
  *    local time is the greater of the steps of CLOCK_BOOTTIME and CLOCK_MONOTONIC_RAW.
+ *  - What needs feature level 3 returns LOCKSTEP_UNSUPPORTED until the cluster is upgraded.
  *  - `_free(NULL)` does nothing. No other pointer may be NULL unless its text says so.
  *  - Any thread may call any function, and calls on one client run in parallel, unless a text says otherwise. Do not free an
  *    object while another thread uses it.
@@ -54,7 +55,7 @@ struct uv_loop_s; /* libuv's uv_loop_t; only callers of lockstep_async_create() 
 struct lockstep_client;
 /** A client on the caller's libuv loop, without a thread. See lockstep_async_create(). */
 struct lockstep_async;
-/** One grant of one lock. The holder is this handle, not a thread. */
+/** One grant of one lock, or the grants of one acquire of several keys. The holder is this handle, not a thread. */
 struct lockstep_lock;
 /** A switch that ends waits early. See lockstep_cancel_create(). */
 struct lockstep_cancel;
@@ -120,9 +121,13 @@ LOCKSTEP_EXPORT const char *lockstep_version(void);
 /* ==== limits ==== */
 
 #define LOCKSTEP_FOREVER INT64_MAX /**< a wait without an end: until granted, cancelled, or the session's end */
+#define LOCKSTEP_AGE_UNKNOWN ((int64_t)-1) /**< there is no grant or wait, or it began before feature level 3 */
 
 enum {
-    LOCKSTEP_KEY_BYTES_MAX = 256,    /**< 1..256 bytes of [A-Za-z0-9._:/@-] */
+    LOCKSTEP_KEY_BYTES_MAX = 256,    /**< 1..256 bytes of UTF-8 without control characters, line separators and marks of
+                                          text direction. A byte outside of [A-Za-z0-9._:/@-] needs feature level 3 */
+    LOCKSTEP_KEYS_MAX = 16,          /**< of one acquire */
+    LOCKSTEP_NOTE_BYTES_MAX = 1024,  /**< any bytes */
     LOCKSTEP_OWNER_BYTES_MAX = 128,  /**< printable UTF-8 */
     LOCKSTEP_VALUE_BYTES_MAX = 4096, /**< any bytes */
     LOCKSTEP_REASON_BYTES_MAX = 256, /**< 1..256 bytes of printable UTF-8 */
@@ -140,6 +145,7 @@ enum {
 #define LOCKSTEP_TTL_MS_MIN ((int64_t)100)
 #define LOCKSTEP_TTL_MS_MAX ((int64_t)24 * 60 * 60 * 1000)
 #define LOCKSTEP_LOCK_DELAY_MS_MAX ((int64_t)60 * 60 * 1000)
+#define LOCKSTEP_MIN_HOLD_MS_MAX LOCKSTEP_TTL_MS_MAX
 #define LOCKSTEP_WAIT_MS_MAX (LOCKSTEP_TTL_MS_MAX * 365)
 
 /* ==== options ==== */
@@ -287,6 +293,27 @@ enum lockstep_mode { LOCKSTEP_EXCLUSIVE = 0, LOCKSTEP_SHARED = 1, LOCKSTEP_PERMI
 typedef void (*lockstep_lost_cb)(struct lockstep_lock *lock, void *arg, enum lockstep_lost_reason reason,
                                  int64_t remaining_ms, const char *detail);
 
+/** Why an acquire got LOCKSTEP_HELD. Later versions may add numbers. */
+enum lockstep_blocked_by {
+    LOCKSTEP_BLOCKED_BY_HOLDER = 0,     /**< also every other cause before feature level 3 */
+    LOCKSTEP_BLOCKED_BY_LOCK_DELAY = 1, /**< of the last holder */
+    LOCKSTEP_BLOCKED_BY_MIN_HOLD = 2,   /**< of the last holder */
+    LOCKSTEP_BLOCKED_BY_QUIET_TIME = 3, /**< after a restore */
+    LOCKSTEP_BLOCKED_BY_QUEUE = 4       /**< the key is free, but others wait for it */
+};
+
+/** What kept an acquire out, beside its struct lockstep_holder. Later versions add fields at the end. */
+struct lockstep_blocker {
+    size_t size;         /**< set it to sizeof(struct lockstep_blocker) */
+    uint32_t blocked_by; /**< enum lockstep_blocked_by */
+    uint32_t key_index;  /**< 0: `key`; 1: `also[0]`, and so on */
+    int64_t held_ms;     /**< how long the holder has held it; LOCKSTEP_AGE_UNKNOWN */
+    size_t note_bytes;
+    char note[LOCKSTEP_NOTE_BYTES_MAX + 1];         /**< any bytes, and a terminator */
+    char identity[LOCKSTEP_IDENTITY_BYTES_MAX + 1]; /**< "": none */
+    char address[LOCKSTEP_ADDRESS_BYTES_MAX + 1];   /**< of the holder's client; "": not known */
+};
+
 /** How to acquire. Initialise it with lockstep_acquire_options_init(); later versions add fields at the end. */
 struct lockstep_acquire_options {
     size_t size;              /**< set by the init function */
@@ -306,6 +333,15 @@ struct lockstep_acquire_options {
     bool outlast_outages;     /**< false: the acquire also ends when the cluster is unreachable for request_timeout_ms.
                                    true: only wait_ms ends it. It keeps its place in the queue during an outage of the
                                    cluster. If this client is cut off for longer than its session's TTL, it queues again */
+    struct lockstep_blocker *blocker; /**< filled on LOCKSTEP_HELD; may be NULL; must exist until the acquire has ended */
+    /* These need feature level 3, and do not go with `reentrant`: */
+    const void *note;         /**< others can read it until the grant ends; may be NULL */
+    size_t note_bytes;        /**< 0..1024 */
+    int64_t min_hold_ms;      /**< 0 .. 24 h; 0. Exclusive only. The key stays closed until this long after the grant, however
+                                   the holder ends, also for this client */
+    const char *const *also;  /**< further keys, all different. The acquire takes all keys or none, and gives one lock object.
+                                   Exclusive only, without a value, a note or a handle. If one key is lost, the lock is lost */
+    size_t also_count;        /**< 0..15 */
 };
 
 /** Set every field to its default. Use the macro, which passes the size. */
@@ -382,6 +418,12 @@ LOCKSTEP_EXPORT const char *lockstep_lock_key(const struct lockstep_lock *lock);
 LOCKSTEP_EXPORT uint64_t lockstep_lock_token(const struct lockstep_lock *lock);
 /** The number that storages compare: they keep the greatest fence, and reject smaller ones. Exclusive locks: the token. */
 LOCKSTEP_EXPORT uint64_t lockstep_lock_fence(const struct lockstep_lock *lock);
+/** How many keys the lock has: 1 + `also_count`. The three functions above describe the first. */
+LOCKSTEP_EXPORT size_t lockstep_lock_keys_count(const struct lockstep_lock *lock);
+/** The same for each key. Index 0 is `key`, 1 is `also[0]`. NULL or 0 if the lock has no such key. */
+LOCKSTEP_EXPORT const char *lockstep_lock_key_at(const struct lockstep_lock *lock, size_t index);
+LOCKSTEP_EXPORT uint64_t lockstep_lock_token_at(const struct lockstep_lock *lock, size_t index);
+LOCKSTEP_EXPORT uint64_t lockstep_lock_fence_at(const struct lockstep_lock *lock, size_t index);
 /** The session that holds it. */
 LOCKSTEP_EXPORT uint64_t lockstep_lock_session_id(const struct lockstep_lock *lock);
 
@@ -396,7 +438,8 @@ LOCKSTEP_EXPORT int64_t lockstep_lock_remaining_ms(const struct lockstep_lock *l
 LOCKSTEP_EXPORT bool lockstep_lock_is_held(const struct lockstep_lock *lock);
 
 /**
- * Give the lock a new lease of its own, from now on.
+ * Give the lock a new lease of its own, from now on. With several keys, LOCKSTEP_OK means that each has the new lease, and
+ * LOCKSTEP_UNKNOWN that some may have it. lockstep_lock_release() reports in the same way.
  * @param ttl_ms  100 ms .. 24 h; 0: remove its own lease, so that it lasts as long as the session, which the library
  * renews.
  * @return LOCKSTEP_OK       a majority has recorded it.
@@ -409,7 +452,7 @@ LOCKSTEP_EXPORT int lockstep_lock_extend(struct lockstep_lock *lock, int64_t ttl
 
 /**
  * Set the lock's value: up to 4096 bytes, which the lock's status shows. The value stays after the lock was released. 0
- * bytes remove it.
+ * bytes remove it. A lock of several keys gets LOCKSTEP_INVALID.
  * @return LOCKSTEP_OK, LOCKSTEP_NOT_HELD, LOCKSTEP_UNKNOWN (it may be set; also if the session ended before an answer
  * came),
  *         LOCKSTEP_SESSION_LOST, LOCKSTEP_INVALID, … Blocks.
@@ -438,7 +481,8 @@ LOCKSTEP_EXPORT int lockstep_lock_release(struct lockstep_lock *lock);
  * after each renewal whether its locks still exist. Call lockstep_client_detach() before you free the lock; otherwise it is
  * released.
  * @param buffer  gets the null-terminated text; LOCKSTEP_HANDLE_BYTES_MAX bytes are always enough.
- * @return LOCKSTEP_OK; LOCKSTEP_NOT_HELD if the lock was lost or released; LOCKSTEP_INVALID if the buffer is too small.
+ * @return LOCKSTEP_OK; LOCKSTEP_NOT_HELD if the lock was lost or released; LOCKSTEP_INVALID if the buffer is too small,
+ *         or if the lock has several keys. The text has the key as it is, so quote it in a shell.
  */
 LOCKSTEP_EXPORT int lockstep_lock_export(const struct lockstep_lock *lock, char *buffer, size_t buffer_bytes);
 
@@ -513,6 +557,24 @@ struct lockstep_waiter {
     char owner[LOCKSTEP_OWNER_BYTES_MAX + 1];
 };
 
+/* The structures of details have what later versions add to a row. New fields are appended, so never allocate or index
+ * these structures. They live as long as their answer. `identity` is the one that opened the session; "": none. `address` is
+ * that of its client; "": the answering node does not know it. Ages are in cluster time, or LOCKSTEP_AGE_UNKNOWN. */
+
+struct lockstep_holder_details {
+    int64_t held_ms;
+    const char *identity;
+    const char *address;
+    const char *note; /**< any bytes, and a terminator */
+    size_t note_bytes;
+};
+struct lockstep_waiter_details {
+    int64_t waited_ms;
+    const char *identity;
+    const char *address;
+    uint32_t keys_count; /**< how many keys its request waits for; 0: not known */
+};
+
 /** The state of one lock. A lock that nobody uses has no holders, waiters, delay or value. */
 struct lockstep_lock_status {
     char key[LOCKSTEP_KEY_BYTES_MAX + 1];
@@ -522,7 +584,7 @@ struct lockstep_lock_status {
     uint64_t fence;          /**< the current one; 0: free */
     uint64_t holders_count;
     uint64_t waiters_count;
-    uint64_t delay_remaining_ms; /**< how long a lock-delay still keeps it closed; 0: none */
+    uint64_t delay_remaining_ms; /**< how long a lock-delay, min_hold or quiet time keeps it closed without a holder */
     bool has_value;
     const void *value;
     size_t value_bytes;
@@ -532,6 +594,11 @@ struct lockstep_lock_status {
     size_t waiters_shown;
     uint64_t applied_index;  /**< the log index that the answer reflects */
     uint64_t time_ms;        /**< the cluster time that it reflects */
+    /* Later versions append fields from here on: */
+    const struct lockstep_holder_details *const *holder_details; /**< `*holder_details[i]` belongs to `holders[i]` */
+    const struct lockstep_waiter_details *const *waiter_details;
+    uint64_t token; /**< of the first holder; of the last one while the key is closed; else 0 */
+    uint64_t min_hold_remaining_ms; /**< also while it is held */
 };
 LOCKSTEP_EXPORT int lockstep_lock_status(struct lockstep_client *client, const char *key, bool stale,
                                          struct lockstep_lock_status **ret_status);
@@ -549,12 +616,22 @@ struct lockstep_lock_row {
     uint64_t remaining_ms; /**< the first holder's */
     uint64_t delay_remaining_ms;
 };
+struct lockstep_lock_details {
+    uint64_t token; /**< of the first holder; of the last one while the key is closed; else 0 */
+    uint64_t min_hold_remaining_ms;
+    int64_t held_ms;      /**< the first holder's */
+    int64_t waited_ms;    /**< the first waiter's */
+    const char *identity; /**< the first holder's */
+    const char *address;  /**< the first holder's */
+};
 struct lockstep_lock_list {
     const struct lockstep_lock_row *rows; /**< in byte order of the key */
     size_t count;
     bool more; /**< there are more: ask again with `after` = the last row's key */
     uint64_t applied_index;
     uint64_t time_ms;
+    /* Later versions append fields from here on: */
+    const struct lockstep_lock_details *const *details; /**< `*details[i]` belongs to `rows[i]` */
 };
 /** One page of the locks in use.
  * @param prefix  only keys that begin with this; NULL or "": all.
@@ -576,16 +653,27 @@ struct lockstep_session_row {
     uint64_t ack_floor;
     char owner[LOCKSTEP_OWNER_BYTES_MAX + 1];
 };
+struct lockstep_session_details {
+    int64_t held_ms;   /**< of its oldest grant */
+    int64_t waited_ms; /**< of its oldest wait */
+    const char *identity;
+    const char *address;
+};
 struct lockstep_session_list {
     const struct lockstep_session_row *rows; /**< in order of id */
     size_t count;
     bool more; /**< there are more: ask again with `after_id` = the last row's id */
     uint64_t applied_index;
     uint64_t time_ms;
+    /* Later versions append fields from here on: */
+    const struct lockstep_session_details *const *details; /**< `*details[i]` belongs to `rows[i]` */
 };
 /** One session, or LOCKSTEP_NOT_FOUND. */
 LOCKSTEP_EXPORT int lockstep_session_get(struct lockstep_client *client, uint64_t session_id, bool stale,
                                          struct lockstep_session_row *ret_row);
+/** The same as a list with one row, which has its details. */
+LOCKSTEP_EXPORT int lockstep_session_describe(struct lockstep_client *client, uint64_t session_id, bool stale,
+                                              struct lockstep_session_list **ret_list);
 /** One page of the sessions: ids greater than `after_id` (0: from the start), 1..256 rows. */
 LOCKSTEP_EXPORT int lockstep_session_list(struct lockstep_client *client, uint64_t after_id, uint32_t max, bool stale,
                                           struct lockstep_session_list **ret_list);
@@ -616,7 +704,8 @@ LOCKSTEP_EXPORT LOCKSTEP_MUST_CHECK int lockstep_guard(const char *key, uint64_t
 /* ==== administration ==== */
 
 /**
- * Take a lock away from its holder(s). The cluster notifies those that it can reach. No lock-delay applies.
+ * Take a lock away from its holder(s). The cluster notifies those that it can reach. No lock-delay applies. A min_hold
+ * continues: see lockstep_force_open().
  * @param token   only this grant; 0: every holder. With 0, the library does not repeat an unanswered request, because it
  *                would hit later holders: the result is then LOCKSTEP_UNKNOWN.
  * @param reason  1..256 bytes, shown to the holder and in the leader's log.
@@ -625,6 +714,13 @@ LOCKSTEP_EXPORT LOCKSTEP_MUST_CHECK int lockstep_guard(const char *key, uint64_t
  */
 LOCKSTEP_EXPORT int lockstep_force_release(struct lockstep_client *client, const char *key, uint64_t token,
                                            const char *reason, uint64_t *ret_count);
+/**
+ * Open a key without a holder: end its lock-delay and its min_hold. Ends no grant, and never the quiet time after a restore.
+ * Needs feature level 3.
+ * @param token  of the last holder, from the lock's status; 0: whoever that was, and the request is not repeated.
+ * @return LOCKSTEP_OK; LOCKSTEP_NOT_FOUND: nothing of that holder keeps the key closed; LOCKSTEP_UNKNOWN; … Blocks.
+ */
+LOCKSTEP_EXPORT int lockstep_force_open(struct lockstep_client *client, const char *key, uint64_t token, const char *reason);
 /** End a session, and release everything that it holds or waits for. @return LOCKSTEP_OK, LOCKSTEP_NOT_FOUND (also if an
  * earlier attempt of this call ended it, and the answer was lost), LOCKSTEP_UNKNOWN, … Blocks. */
 LOCKSTEP_EXPORT int lockstep_session_kill(struct lockstep_client *client, uint64_t session_id, const char *reason);
@@ -810,10 +906,16 @@ struct lockstep_identity_row {
     uint64_t old_remaining_ms; /**< how long the password before it stays valid */
     char identity[LOCKSTEP_IDENTITY_BYTES_MAX + 1]; /**< "uri:…", "dns:…" or "password:NAME" */
 };
+struct lockstep_identity_details {
+    uint64_t closed_count; /**< keys that its lock-delay or min_hold keeps closed */
+    uint64_t bytes_count;  /**< as the quota bytes-max counts them */
+};
 struct lockstep_identity_list {
     const struct lockstep_identity_row *rows; /**< in byte order */
     size_t count;
     bool more; /**< there are more: ask again with `after` = the last row's identity */
+    /* Later versions append fields from here on: */
+    const struct lockstep_identity_details *const *details; /**< `*details[i]` belongs to `rows[i]` */
 };
 /** One page of the identities that are in the rules or have sessions: those after `after` (NULL: all), 1..256 rows. */
 LOCKSTEP_EXPORT int lockstep_identity_list(struct lockstep_client *client, const char *after, uint32_t max,

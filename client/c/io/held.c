@@ -83,6 +83,29 @@ uint64_t lockstep_lock_fence(const struct lockstep_lock *lock)
     return fence;
 }
 
+size_t lockstep_lock_keys_count(const struct lockstep_lock *lock)
+{
+    return lsc_hold_keys_count(lock->hold);
+}
+
+const char *lockstep_lock_key_at(const struct lockstep_lock *lock, size_t index)
+{
+    const struct lsc_hold *part = lsc_hold_part(lock->hold, index);
+    return part == NULL ? NULL : lsc_hold_key(part);
+}
+
+uint64_t lockstep_lock_token_at(const struct lockstep_lock *lock, size_t index)
+{
+    const struct lsc_hold *part = lsc_hold_part(lock->hold, index);
+    return part == NULL ? 0 : lsc_hold_token(part);
+}
+
+uint64_t lockstep_lock_fence_at(const struct lockstep_lock *lock, size_t index)
+{
+    /* Further keys are exclusive, so each fence is its token. */
+    return index == 0 ? lockstep_lock_fence(lock) : lockstep_lock_token_at(lock, index);
+}
+
 uint64_t lockstep_lock_session_id(const struct lockstep_lock *lock)
 {
     return lsc_hold_session_id(lock->hold);
@@ -119,6 +142,9 @@ int lockstep_lock_export(const struct lockstep_lock *lock, char *buffer, size_t 
     int refused = driver_check(driver);
     if (refused != LOCKSTEP_OK) {
         return refused;
+    }
+    if (lsc_hold_keys_count(lock->hold) > 1) {
+        return result_set(LOCKSTEP_INVALID, "a lock of several keys has no handle");
     }
     (void)pthread_mutex_lock(&driver->mutex);
     bool lives = lsc_hold_is_live(driver->core, lock->hold);

@@ -191,7 +191,7 @@ static void a_bad_argument_calls_nobody_back(void **state)
     (void)state;
     struct lockstep_async *async = create(fake_node_endpoint(node));
     struct seen seen = {0};
-    assert_int_equal(lockstep_async_acquire(async, "no spaces", NULL, on_acquired, &seen), LOCKSTEP_INVALID);
+    assert_int_equal(lockstep_async_acquire(async, "no\ttabs", NULL, on_acquired, &seen), LOCKSTEP_INVALID);
     assert_int_equal(lockstep_async_session_renew(async, 1, on_done, &seen), LOCKSTEP_INVALID);
     close_and_run(async);
     assert_int_equal(seen.count, 0);
@@ -379,7 +379,7 @@ static void a_question_out_of_bounds_calls_nobody_back(void **state)
     (void)state;
     struct lockstep_async *async = create(fake_node_endpoint(node));
     struct asked asked = {0};
-    assert_int_equal(lockstep_async_lock_status(async, "no spaces", false, on_status, &asked),
+    assert_int_equal(lockstep_async_lock_status(async, "no\ttabs", false, on_status, &asked),
                      LOCKSTEP_INVALID);
     assert_int_equal(
         lockstep_async_lock_list(async, "", NULL, LOCKSTEP_LIST_MAX + 1, false, on_locks, &asked),

@@ -128,7 +128,7 @@ static void arguments_out_of_bounds_are_named(void **state)
     (void)state;
     struct lockstep_client *client = create(10000);
     struct lockstep_lock *lock = NULL;
-    assert_int_equal(lockstep_try_acquire(client, "no spaces", &lock), LOCKSTEP_INVALID);
+    assert_int_equal(lockstep_try_acquire(client, "no\ttabs", &lock), LOCKSTEP_INVALID);
     assert_non_null(strstr(lockstep_error_message(), "key"));
     assert_int_equal(lockstep_acquire(client, "k", -1, &lock), LOCKSTEP_INVALID);
     assert_non_null(strstr(lockstep_error_message(), "wait_ms"));

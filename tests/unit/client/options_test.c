@@ -79,10 +79,11 @@ static void an_invalid_character_is_named(void **state)
     refused_for("endpoints: \"h 1:1\" has a blank in the host");
     options.endpoints = "h:0";
     refused_for("endpoints: \"h:0\" has port 0");
-    assert_int_equal(options_key("jobs/n\xC3\xA4" "chtlich", &key), LOCKSTEP_INVALID);
-    assert_non_null(strstr(lockstep_error_message(), "has U+00E4; allowed: [A-Za-z0-9._:/@-]"));
-    assert_int_equal(options_key_part("prefix", "a*", &key), LOCKSTEP_INVALID);
-    assert_non_null(strstr(lockstep_error_message(), "prefix: \"a*\" has \"*\""));
+    assert_int_equal(options_key("{jobs}/n\xC3\xA4" "chtlich $(x) 100%", &key), LOCKSTEP_OK);
+    assert_int_equal(options_key("a\xE2\x80\xA8z", &key), LOCKSTEP_INVALID);
+    assert_non_null(strstr(lockstep_error_message(), "key: \"a\\u2028z\" has U+2028; allowed: UTF-8"));
+    assert_int_equal(options_key_part("prefix", "a\xFF\x1B[2J", &key), LOCKSTEP_INVALID);
+    assert_non_null(strstr(lockstep_error_message(), "prefix: \"a\\xFF\\x1B[2J\" has byte 0xFF"));
 }
 
 static void an_owner_is_a_short_text(void **state)
