@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""No log line has a field twice. Checks the named JSON logs, or else each list of fields in the source."""
+"""No log line has a field twice. Checks the named JSON logs, or else the source."""
 
 import json
 import pathlib
