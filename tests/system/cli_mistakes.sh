@@ -107,7 +107,9 @@ expect_code 0 "$script" status --dir "$dir/.link/cluster"
 
 story "quickstart kills no leader that the cluster cannot spare"
 "$script" start --nodes 1 --dir "$dir/two" --bin "$bin" >/dev/null || fail "no second cluster"
+children+=("$(cat "$dir/two/node-1/pid")")
 LOCKSTEP_IDENTITY='' "$script" add --dir "$dir/two" --bin "$bin" >/dev/null || fail "no second node"
+children+=("$(cat "$dir/two/node-2/pid")")
 expect_code 1 env LOCKSTEP_IDENTITY= "$source_dir/deploy/quickstart" --dir "$dir/two" --bin "$bin"
 expect_code 0 "$script" status --dir "$dir/two"
 "$script" remove --dir "$dir/two"
