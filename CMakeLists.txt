@@ -74,6 +74,7 @@ if(LOCKSTEP_TESTS)
         tests/compat
         tests/features/guards
         tests/features/examples
+        tests/features/library
         tests/install
         tests/packages
         tests/tidy

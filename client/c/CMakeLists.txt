@@ -30,5 +30,5 @@ lockstep_public_library(
 install(FILES "${PROJECT_SOURCE_DIR}/docs/client.md" "${PROJECT_SOURCE_DIR}/docs/protocol.md" DESTINATION "${CMAKE_INSTALL_DOCDIR}")
 install(FILES "${PROJECT_SOURCE_DIR}/docs/pictures/lease.svg" DESTINATION "${CMAKE_INSTALL_DOCDIR}/pictures")
 install(FILES "${PROJECT_SOURCE_DIR}/tests/unit/protocol/vectors.md" DESTINATION "${CMAKE_INSTALL_DOCDIR}")
-install(FILES examples/blocking.c examples/service.c examples/worker.c examples/cron_job.sh
+install(FILES examples/blocking.c examples/service.c examples/transfer.c examples/worker.c examples/cron_job.sh
     DESTINATION "${CMAKE_INSTALL_DOCDIR}/examples")

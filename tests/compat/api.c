@@ -163,7 +163,7 @@ static void mistakes_have_their_results(void)
     EXPECT_RESULT(LOCKSTEP_OK, lockstep_client_create(&options, &created));
     EXPECT_RESULT(LOCKSTEP_UNREACHABLE, lockstep_session_open(created));
     EXPECT(strstr(lockstep_error_message(), unused) != NULL);
-    EXPECT_RESULT(LOCKSTEP_INVALID, lockstep_try_acquire(created, "no spaces", &lock));
+    EXPECT_RESULT(LOCKSTEP_INVALID, lockstep_try_acquire(created, "no\ttabs", &lock));
     lockstep_client_free(created);
     options.session_ttl_ms = LOCKSTEP_TTL_MS_MIN - 1;
     EXPECT_RESULT(LOCKSTEP_INVALID, lockstep_client_create(&options, &created));

@@ -93,7 +93,7 @@ def test_help(shell):
         cluster.check(shell(0, option).startswith("lockstep "), f"{option} shows no version")
     for words in ((), ("no-such-command",), ("status",), ("--no-such-option", "list"),
                   ("acquire", "k"), ("lock", "k", "--ttl", "10s"), ("extend", "h"),
-                  ("lock", "k", "--try", "--wait", "1s", "--", "true"), ("status", "not a key"),
+                  ("lock", "k", "--try", "--wait", "1s", "--", "true"), ("status", "not\ta key"),
                   ("--timeout", "1 second", "list"), ("cluster", "transfer", "--check")):
         shell(64, *words)
 
