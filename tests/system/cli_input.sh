@@ -33,8 +33,8 @@ expect_code 64 "$lockstep" aquire k
 says 'unknown subcommand "aquire"; did you mean acquire?'
 expect_code 64 "$lockstep" help aquire
 says 'did you mean acquire?'
-expect_code 64 "$lockstep" status 'jobs/*'
-says 'key: "jobs/\*" has "\*"; allowed'
+expect_code 64 "$lockstep" status "$(printf 'jobs/\033')"
+says 'key: "jobs/.*x1B" has .*; allowed'
 
 story "a key with other slashes than the usual form works, with a warning"
 for key in /jobs/a jobs//a jobs/a/; do
