@@ -87,15 +87,15 @@ static bool keep(int fd, const void *data, size_t size, off_t offset)
     return is_late;
 }
 
-ssize_t pwrite64(int fd, const void *data, size_t size, off64_t offset)
+ssize_t pwrite64(int fd, const void *buf, size_t n, off64_t offset)
 {
     (void)pthread_once(&once, set_up);
-    return keep(fd, data, size, offset) ? (ssize_t)size : real_pwrite(fd, data, size, offset);
+    return keep(fd, buf, n, offset) ? (ssize_t)n : real_pwrite(fd, buf, n, offset);
 }
 
-ssize_t pwrite(int fd, const void *data, size_t size, off_t offset)
+ssize_t pwrite(int fd, const void *buf, size_t n, off_t offset)
 {
-    return pwrite64(fd, data, size, offset);
+    return pwrite64(fd, buf, n, offset);
 }
 
 /* The ring still makes the write and reports its success, but to /dev/null. */

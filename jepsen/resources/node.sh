@@ -171,7 +171,7 @@ show_ahead()
             echo $(($(date -d "$time" +%s) - $(date +%s)))
             return
         fi
-        sleep 0.05
+        sleep 0.05 # tidy: sleep because the log can only be polled
     done
 }
 

@@ -267,7 +267,7 @@ MACHINE_PATHS = r"(?<![\w.~$}*)-])/(?:work|home|root|Users)(?=$|[/\s\"'`;:,)])"
 HOST = (r"\b[a-z][a-z+]*://(?P<address>[A-Za-z0-9][A-Za-z0-9.-]*)|"
         r"(?<![\w@.-])(?P<name>(?:[a-z0-9-]+\.)+(?:org|com|net))\b")
 # Java and Jepsen have packages that end in net.
-HOST_ALLOWED = re.compile(r"localhost|[\d.]+|(.*\.)?example(\.(com|org|net))?|.*\.invalid|.*\.test|(java|jepsen\.control)\.net")
+HOST_ALLOWED = re.compile(r"localhost|[\d.]+|(.*\.)?example(\.(com|org|net))?|.*\.invalid|.*\.test|(java|jepsen(\.control)?)\.net")
 
 
 @rule
