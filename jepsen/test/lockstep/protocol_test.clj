@@ -31,13 +31,15 @@
     (assoc (edn fields) :operation (keyword operation))))
 
 (defn- vectors
-  "The vectors: maps of :version, :type, :example, :means, :bytes."
+  "The vectors of the versions that this client speaks: maps of :version, :type, :example, :means, :bytes."
   []
   (let [page (str/join "\n" (for [file ["/docs/protocol.md" "/tests/unit/protocol/vectors.md"]]
                               (slurp (str (System/getenv "LOCKSTEP_SOURCE_DIR") file))))]
     (for [[_ version block] (re-seq #"(?s)\n```vectors ?(\d*)\n(.*?)\n```" page)
+          :let [version (if (seq version) (parse-long version) 1)]
+          :when (<= version protocol/version-max)
           [_ type example means bytes] (re-seq #"(?m)^(\S+) +(.*)\n(?:means +(.*)\n)?bytes +(.*)$" block)]
-      {:version (if (seq version) (parse-long version) 1) :type type :example example :means means :bytes bytes})))
+      {:version version :type type :example example :means means :bytes bytes})))
 
 (defn- of-type [type] (filter #(= type (:type %)) (vectors)))
 
