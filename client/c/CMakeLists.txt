@@ -29,6 +29,6 @@ lockstep_public_library(
 # The guide that the header names, the page with its proofs, and the examples that the guide begins with.
 install(FILES "${PROJECT_SOURCE_DIR}/docs/client.md" "${PROJECT_SOURCE_DIR}/docs/protocol.md" DESTINATION "${CMAKE_INSTALL_DOCDIR}")
 install(FILES "${PROJECT_SOURCE_DIR}/docs/pictures/lease.svg" DESTINATION "${CMAKE_INSTALL_DOCDIR}/pictures")
-install(FILES "${PROJECT_SOURCE_DIR}/tests/unit/protocol/vectors.md" DESTINATION "${CMAKE_INSTALL_DOCDIR}")
+install(FILES "${PROJECT_SOURCE_DIR}/protocol/vectors.md" DESTINATION "${CMAKE_INSTALL_DOCDIR}")
 install(FILES examples/blocking.c examples/service.c examples/transfer.c examples/worker.c examples/cron_job.sh
     DESTINATION "${CMAKE_INSTALL_DOCDIR}/examples")

@@ -117,7 +117,7 @@ expect_code 0 "$script" status --dir "$dir/two"
 story "build-packages replaces only its own packages"
 mkdir -p "$dir/source/deploy" "$dir/tools" "$dir/packages"
 cp -r "$source_dir"/deploy/{build-packages,debian,lockstepd.service} "$dir/source/deploy"
-(cd "$source_dir" && cp --parents CMakeLists.txt tests/unit/protocol/vectors.md "$dir/source")
+cp "$source_dir/CMakeLists.txt" "$dir/source"
 printf '#!/bin/sh\n' | tee "$dir/tools/dpkg" >"$dir/source/deploy/install-deps"
 printf '#!/bin/sh\ntouch ../lockstep_2_all.deb\n' >"$dir/tools/dpkg-buildpackage"
 chmod +x "$dir"/tools/* "$dir/source/deploy/install-deps"

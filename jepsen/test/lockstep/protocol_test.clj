@@ -33,7 +33,7 @@
 (defn- vectors
   "The vectors of the versions that this client speaks: maps of :version, :type, :example, :means, :bytes."
   []
-  (let [page (str/join "\n" (for [file ["/docs/protocol.md" "/tests/unit/protocol/vectors.md"]]
+  (let [page (str/join "\n" (for [file ["/docs/protocol.md" "/protocol/vectors.md"]]
                               (slurp (str (System/getenv "LOCKSTEP_SOURCE_DIR") file))))]
     (for [[_ version block] (re-seq #"(?s)\n```vectors ?(\d*)\n(.*?)\n```" page)
           :let [version (if (seq version) (parse-long version) 1)]

@@ -13,7 +13,7 @@
 
 enum { PAGE, MORE_VECTORS, FILES };
 
-static const char *const file_names[FILES] = {"docs/protocol.md", "tests/unit/protocol/vectors.md"};
+static const char *const file_names[FILES] = {"docs/protocol.md", "protocol/vectors.md"};
 static char *texts[FILES];
 
 static char *read_file(const char *path)
