@@ -67,7 +67,8 @@ bool fsm_session_holds(struct fsm *fsm, uint64_t session_id, struct proto_bytes 
 enum proto_quota fsm_quota_of_open(const struct fsm *fsm, const struct fsm_identity *identity,
                                    const struct proto_quotas *quotas, const struct proto_session_open *open);
 enum proto_quota fsm_quota_of_value(const struct fsm *fsm, const struct fsm_identity *identity,
-                                    const struct proto_quotas *quotas, const struct proto_lock_set_value *set);
+                                    const struct proto_quotas *quotas, enum proto_kind kind,
+                                    const union proto_request_body *body);
 enum proto_quota fsm_quota_of_acquire(struct fsm *fsm, const struct fsm_identity *identity,
                                       const struct proto_quotas *quotas, uint64_t session_id,
                                       const struct proto_lock_acquire *acquire);

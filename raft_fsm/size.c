@@ -46,10 +46,15 @@ static enum fsm_growth growth_of_acquire(const struct fsm *fsm, const struct pro
     return body->note.size > 0 ? FSM_GROWTH_LARGE : FSM_GROWTH_SMALL;
 }
 
-static enum fsm_growth growth_of_value(const struct fsm *fsm, const struct proto_lock_set_value *body)
+const struct proto_bytes *fsm_value_stored_by(enum proto_kind kind, const union proto_request_body *body)
 {
-    const struct lock *lock = fsm_lock_find(fsm, body->key);
-    return lock != NULL && body->value.size > value_bytes(lock) ? FSM_GROWTH_LARGE : FSM_GROWTH_NONE;
+    return kind == PROTO_LOCK_SET_VALUE ? &body->lock_set_value.value : NULL;
+}
+
+static enum fsm_growth growth_of_value(const struct fsm *fsm, struct proto_bytes key, struct proto_bytes value)
+{
+    const struct lock *lock = fsm_lock_find(fsm, key);
+    return lock != NULL && value.size > value_bytes(lock) ? FSM_GROWTH_LARGE : FSM_GROWTH_NONE;
 }
 
 enum fsm_growth fsm_growth_of(const struct fsm *fsm, const struct proto_request *request,
@@ -58,10 +63,11 @@ enum fsm_growth fsm_growth_of(const struct fsm *fsm, const struct proto_request 
     if (request->kind == PROTO_SESSION_OPEN) {
         return growth_of_open(fsm, &request->body.session_open, digest);
     }
-    bool grows = request->kind == PROTO_LOCK_ACQUIRE || request->kind == PROTO_LOCK_SET_VALUE;
+    const struct proto_bytes *value = fsm_value_stored_by(request->kind, &request->body);
+    bool grows = request->kind == PROTO_LOCK_ACQUIRE || value != NULL;
     if (!grows || fsm_request_is_known(fsm, request->session_id, request->id)) {
         return FSM_GROWTH_NONE;
     }
-    return request->kind == PROTO_LOCK_ACQUIRE ? growth_of_acquire(fsm, &request->body.lock_acquire)
-                                               : growth_of_value(fsm, &request->body.lock_set_value);
+    return value == NULL ? growth_of_acquire(fsm, &request->body.lock_acquire)
+                         : growth_of_value(fsm, proto_request_key(request), *value);
 }

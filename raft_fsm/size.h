@@ -22,4 +22,7 @@ enum fsm_growth {
 enum fsm_growth fsm_growth_of(const struct fsm *fsm, const struct proto_request *request,
                               const uint8_t *digest);
 
+/* The value that the operation gives to a lock that is held; NULL: none. state-max and bytes-max count it. */
+const struct proto_bytes *fsm_value_stored_by(enum proto_kind kind, const union proto_request_body *body);
+
 #endif

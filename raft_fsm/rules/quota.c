@@ -12,6 +12,7 @@
  *       very key: a job must be able to ask for its own lock again.
  *   Q5  bytes-max counts notes and values, also those that wait. A value counts for the identity that
  *       stored it, until somebody replaces it. Its key and its lock count too, because it keeps them. */
+#include "raft_fsm/size.h"
 #include "raft_fsm/state/state.h"
 
 uint64_t fsm_value_cost(uint32_t key_bytes, uint32_t value_bytes)
@@ -59,10 +60,16 @@ static bool exceeds_bytes(const struct fsm_identity *identity, const struct prot
 }
 
 enum proto_quota fsm_quota_of_value(const struct fsm *fsm, const struct fsm_identity *identity,
-                                    const struct proto_quotas *quotas, const struct proto_lock_set_value *set)
+                                    const struct proto_quotas *quotas, enum proto_kind kind,
+                                    const union proto_request_body *body)
 {
-    uint64_t added = fsm_value_cost(set->key.size, set->value.size);
-    bool exceeds = identity != NULL && exceeds_bytes(identity, quotas, added, own_value_cost(fsm, identity, set->key));
+    const struct proto_bytes *value = fsm_value_stored_by(kind, body);
+    if (value == NULL) {
+        return PROTO_QUOTAS_COUNT;
+    }
+    struct proto_bytes key = proto_body_key(kind, body);
+    uint64_t added = fsm_value_cost(key.size, value->size);
+    bool exceeds = identity != NULL && exceeds_bytes(identity, quotas, added, own_value_cost(fsm, identity, key));
     return exceeds ? PROTO_QUOTA_BYTES : PROTO_QUOTAS_COUNT;
 }
 
@@ -134,8 +141,12 @@ bool fsm_quota_admits_acquire(struct fsm *fsm, const struct call *call, struct a
 bool fsm_quota_admits_value(struct fsm *fsm, const struct call *call, struct answer *ret)
 {
     const struct fsm_identity *identity = call->session->identity;
-    const struct proto_lock_set_value *set = &call->command->body.lock_set_value;
-    return identity == NULL || admits(fsm, identity, fsm_quota_of_value(fsm, identity, &identity->quotas, set), ret);
+    if (identity == NULL) {
+        return true;
+    }
+    enum proto_quota quota =
+        fsm_quota_of_value(fsm, identity, &identity->quotas, call->command->kind, &call->command->body);
+    return admits(fsm, identity, quota, ret);
 }
 
 /* At most ttl-max, or what the session has now. */

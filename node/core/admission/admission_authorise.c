@@ -214,10 +214,10 @@ static void observe(struct core *core, const struct request *request, struct nee
     enum proto_quota quota = PROTO_QUOTAS_COUNT;
     if (message->kind == PROTO_SESSION_OPEN) {
         quota = fsm_quota_of_open(core->fsm, identity, quotas, &message->body.session_open);
-    } else if (message->kind == PROTO_LOCK_SET_VALUE) {
-        quota = fsm_quota_of_value(core->fsm, identity, quotas, &message->body.lock_set_value);
     } else if (message->kind == PROTO_LOCK_ACQUIRE) {
         quota = fsm_quota_of_acquire(core->fsm, identity, quotas, message->session_id, &message->body.lock_acquire);
+    } else {
+        quota = fsm_quota_of_value(core->fsm, identity, quotas, message->kind, &message->body);
     }
     if (quota != PROTO_QUOTAS_COUNT) {
         proto_quota_text(listed->name, quotas, quota, why);
