@@ -186,12 +186,13 @@ static void slow_links(struct sim *sim, unsigned node, uint64_t extra_us)
     }
 }
 
-/* A cluster that is not formed yet may take the empty directory for the node's own: then nobody needs the other. */
+/* A cluster that is not formed yet may take the empty directory for the node's own: then nobody needs the other.
+ * So does an administrator who is replacing the node. */
 static void unmount(struct sim *sim, bool away)
 {
     struct sim_storm *storm = sim->storm;
     struct sim_node *node = &sim->nodes[storm->unmounted_place];
-    if (away && (sim->nodes_count == 1 || node->unmounted || !oracle_all_have_applied(sim))) {
+    if (away && (sim->nodes_count == 1 || node->unmounted || !lost_is_replaced(sim) || !oracle_all_have_applied(sim))) {
         return;
     }
     if (away || node->unmounted) {
