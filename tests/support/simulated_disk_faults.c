@@ -58,7 +58,8 @@ static struct inode *inode_after_harsh_crash(struct simulated_disk *disk, const 
     after->size = inode->durable_size;
     for (unsigned i = 0; i < inode->unsynced_count; i++) {
         const struct span *write = &inode->unsynced[i];
-        enum { NOTHING, ALL, FIRST, LAST, HOLE, WAYS } way = simulated_random(disk->random, WAYS);
+        enum way { NOTHING, ALL, FIRST, LAST, HOLE, WAYS };
+        enum way way = (enum way)simulated_random(disk->random, WAYS);
         size_t cut = way == ALL ? write->size : simulated_random(disk->random, write->size + 1);
         if (way == ALL || way == FIRST || way == HOLE) {
             keep_part(after, write, 0, cut);

@@ -62,7 +62,8 @@ class Monitored(ClusterTest):
         (self.directory / "prometheus.yml").write_text(config.replace("15s", "500ms"))
         # A test cannot wait for hours: an alert fires at once, and a long time is some seconds.
         rules = re.sub(r" +for: .*\n", "", RULES)
-        (self.directory / "alerts.yml").write_text(re.sub(r"(_seconds\) >) (24 \* )?3600", r"\1 5", rules))
+        rules = re.sub(r"(_seconds\) >) (24 \* )?3600", r"\1 5", rules)
+        (self.directory / "alerts.yml").write_text(rules)
         self.spawn("prometheus", "prometheus", f"--config.file={self.directory}/prometheus.yml",
                    f"--storage.tsdb.path={self.directory}/tsdb",
                    f"--web.listen-address=127.0.0.1:{self.port}")
