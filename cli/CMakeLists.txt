@@ -3,6 +3,7 @@ lockstep_library(lockstep_cli_processes SOURCES lock/process_cgroup.c lock/proce
 lockstep_executable(lockstep INSTALL
     SOURCES
         common.c
+        details.c
         handles.c
         interrupt.c
         lockstep_main.c
@@ -23,6 +24,7 @@ lockstep_executable(lockstep INSTALL
         admin/cluster.c
         admin/show_cluster.c
         lock/command.c
+        lock/environment.c
         lock/guard.c
         lock/lock_command.c
         lock/waiting.c

@@ -65,7 +65,7 @@ const char *cli_duration_exact(int64_t ms, char *ret_text);
 const char *cli_duration_text(uint64_t ms, char *ret_text);
 
 /* Warn if `key` has slashes that its usual form lacks: "/jobs/a", "jobs/a" and "jobs//a" are three locks. A prefix may end with
- * one. */
+ * one. Also warn of a final *. */
 void cli_key_check(const char *key, bool is_prefix);
 
 /* ---- output ---- */

@@ -79,12 +79,13 @@ static int create_client(const struct acquire_words *words, struct lockstep_clie
     struct lockstep_options options;
     cli_client_options(words->cli, &options);
     options.session_ttl_ms = words->wanted.ttl_ms < WAITING_TTL_MS_MAX ? words->wanted.ttl_ms : WAITING_TTL_MS_MAX;
+    options.owner = words->wanted.owner;
     options.lock_delay_ms = words->wanted.lock_delay_ms;
     return lockstep_client_create(&options, ret_client);
 }
 
 /* @return the exit code. Unless it is OK, the caller must close the client and its session. */
-static int acquire(const struct acquire_words *words, struct lockstep_client *client, struct interrupt *interrupt,
+static int acquire(struct acquire_words *words, struct lockstep_client *client, struct interrupt *interrupt,
                    struct lockstep_lock **ret_lock)
 {
     struct lockstep_acquire_options wish;
@@ -102,7 +103,7 @@ static int acquire(const struct acquire_words *words, struct lockstep_client *cl
     return number != 0 ? 128 + number : code;
 }
 
-static int run_acquire(const struct acquire_words *words)
+static int run_acquire(struct acquire_words *words)
 {
     struct interrupt interrupt;
     struct lockstep_client *client = NULL;

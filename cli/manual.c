@@ -17,7 +17,10 @@ static const struct {
     {"LOCKSTEP_KEY", "lock sets it for its command: the key of the lock."},
     {"LOCKSTEP_TOKEN", "lock sets it for its command: the number of this grant."},
     {"LOCKSTEP_FENCE", "lock sets it for its command: the fence, which a storage compares."},
-    {"LOCKSTEP_LOCKS", "lock sets it for its command: all locks that the command runs under."},
+    {"LOCKSTEP_KEYS_COUNT", "lock sets it for its command: how many keys it holds. The second key has the three "
+                            "variables above with _2 at the end, and so on."},
+    {"LOCKSTEP_LOCKS", "lock sets it for its command: all locks that the command runs under, as TOKEN=KEY with blanks "
+                       "between them. A byte of a key outside of A-Za-z0-9._:/@- is written as %XX."},
     {"XDG_CONFIG_HOME", "The directory of lockstep/client.conf, instead of ~/.config."},
     {"TMPDIR", "The directory in which deploy/local-cluster keeps its cluster, instead of /tmp."},
 };

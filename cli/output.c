@@ -58,10 +58,20 @@ void cli_table_begin(struct cli_table *table, unsigned columns, const char *cons
     cli_table_row(table, heads);
 }
 
+/* In characters. Some scripts take two columns of a terminal for one, and then stand out. */
+static size_t width_of(const char *text)
+{
+    size_t width = 0;
+    for (; *text != '\0'; text++) {
+        width += ((unsigned char)*text & 0xc0) != 0x80;
+    }
+    return width;
+}
+
 static void print_row(const struct cli_table *table, char *const *row)
 {
     for (unsigned i = 0; i + 1 < table->columns; i++) {
-        (void)printf("%-*s  ", (int)table->widths[i], row[i]);
+        (void)printf("%s%*s  ", row[i], (int)(table->widths[i] - width_of(row[i])), "");
     }
     (void)printf("%s\n", row[table->columns - 1]); /* the last column has nothing to be filled up for */
 }
@@ -83,7 +93,7 @@ void cli_table_print(struct cli_table *table)
 {
     for (size_t r = 0; r < table->rows_count; r++) {
         for (unsigned i = 0; i < table->columns; i++) {
-            size_t width = strlen(table->rows[r][i]);
+            size_t width = width_of(table->rows[r][i]);
             table->widths[i] = width > table->widths[i] ? width : table->widths[i];
         }
     }

@@ -5,8 +5,9 @@
 #include <string.h>
 
 #include "cli/cli.h"
+#include "cli/details.h"
 
-enum { ARGUMENTS_MAX = 2 };
+enum { ARGUMENTS_MAX = 2, KEY_HELD_LONGER_THAN = 0x500 };
 
 struct show_words {
     struct cli *cli;
@@ -15,10 +16,13 @@ struct show_words {
     int arguments_count;
     int arguments_max;
     bool stale;
+    bool filters;
+    int64_t held_longer_than_ms; /* if it filters */
 };
 
-static const struct argp_option show_options[] = {
-    {"stale", 's', NULL, 0, "let any node answer from its own state, which may be older", 1}, {0}};
+#define STALE_OPTION {"stale", 's', NULL, 0, "let any node answer from its own state, which may be older", 1}
+
+static const struct argp_option show_options[] = {STALE_OPTION, {0}};
 
 static void require_arguments(const struct show_words *words, const struct argp_state *state)
 {
@@ -38,6 +42,10 @@ static error_t parse_show(int key, char *argument, struct argp_state *state)
         return 0;
     case 's':
         words->stale = true;
+        return 0;
+    case KEY_HELD_LONGER_THAN:
+        words->filters = true;
+        words->held_longer_than_ms = cli_duration("--held-longer-than", argument, 0, LOCKSTEP_WAIT_MS_MAX);
         return 0;
     case ARGP_KEY_ARG:
         if (words->arguments_count == words->arguments_max) {
@@ -63,7 +71,7 @@ static const char *number_text(uint64_t number, char *ret_text)
 
 /* ---- status ---- */
 
-static json_t *holder_json(const struct lockstep_holder *holder)
+static json_t *holder_json(const struct lockstep_holder *holder, const struct lockstep_holder_details *details)
 {
     json_t *value = json_pack("{s:I, s:s, s:I, s:I, s:s, s:I, s:I}", "session_id", (json_int_t)holder->session_id, "owner",
                               holder->owner, "token", (json_int_t)holder->token, "fence", (json_int_t)holder->fence, "mode",
@@ -72,32 +80,25 @@ static json_t *holder_json(const struct lockstep_holder *holder)
     if (holder->mode == LOCKSTEP_PERMITS) {
         cli_json_set(value, "permits", json_integer(holder->permits));
     }
+    details_json_age(value, "held_ms", details->held_ms);
+    details_json_client(value, details->identity, details->address);
+    if (details->note_bytes > 0) {
+        details_json_bytes(value, "note", details->note, details->note_bytes);
+    }
     return value;
 }
 
-static json_t *waiter_json(const struct lockstep_waiter *waiter)
+static json_t *waiter_json(const struct lockstep_waiter *waiter, const struct lockstep_waiter_details *details)
 {
     json_t *remaining =
         waiter->remaining_ms == UINT64_MAX ? json_null() : json_integer((json_int_t)waiter->remaining_ms);
-    return json_pack("{s:I, s:s, s:I, s:s, s:o}", "session_id", (json_int_t)waiter->session_id, "owner", waiter->owner,
-                     "request_id", (json_int_t)waiter->request_id, "mode", cli_mode_name(waiter->mode), "remaining_ms",
-                     remaining);
-}
-
-/* Text if it is text, else hexadecimal under another name: JSON strings are UTF-8. */
-static void value_json(json_t *object, const struct lockstep_lock_status *status)
-{
-    json_t *text = json_stringn(status->value, status->value_bytes);
-    if (text != NULL) {
-        cli_json_set(object, "value", text);
-        return;
-    }
-    char *hex = calloc(2 * status->value_bytes + 1, 1);
-    for (size_t i = 0; hex != NULL && i < status->value_bytes; i++) {
-        (void)snprintf(hex + 2 * i, 3, "%02x", ((const unsigned char *)status->value)[i]);
-    }
-    cli_json_set(object, "value_hex", json_string(hex));
-    free(hex);
+    json_t *value = json_pack("{s:I, s:s, s:I, s:s, s:o}", "session_id", (json_int_t)waiter->session_id, "owner",
+                              waiter->owner, "request_id", (json_int_t)waiter->request_id, "mode",
+                              cli_mode_name(waiter->mode), "remaining_ms", remaining);
+    details_json_age(value, "waited_ms", details->waited_ms);
+    details_json_client(value, details->identity, details->address);
+    cli_json_set(value, "keys_count", json_integer(details->keys_count > 0 ? details->keys_count : 1));
+    return value;
 }
 
 static void status_json(const struct lockstep_lock_status *status)
@@ -105,10 +106,10 @@ static void status_json(const struct lockstep_lock_status *status)
     json_t *holders = json_array();
     json_t *waiters = json_array();
     for (size_t i = 0; i < status->holders_shown; i++) {
-        cli_json_append(holders, holder_json(&status->holders[i]));
+        cli_json_append(holders, holder_json(&status->holders[i], status->holder_details[i]));
     }
     for (size_t i = 0; i < status->waiters_shown; i++) {
-        cli_json_append(waiters, waiter_json(&status->waiters[i]));
+        cli_json_append(waiters, waiter_json(&status->waiters[i], status->waiter_details[i]));
     }
     json_t *object = json_pack(
         "{s:s, s:s, s:I, s:I, s:I, s:I, s:I, s:I, s:o, s:o, s:I, s:I}", "key", status->key, "mode",
@@ -118,8 +119,9 @@ static void status_json(const struct lockstep_lock_status *status)
         (json_int_t)status->delay_remaining_ms, "holders", holders, "waiters", waiters, "applied_index",
         (json_int_t)status->applied_index, "time_ms", (json_int_t)status->time_ms);
     if (status->has_value) {
-        value_json(object, status);
+        details_json_bytes(object, "value", status->value, status->value_bytes);
     }
+    cli_json_set(object, "min_hold_remaining_ms", json_integer((json_int_t)status->min_hold_remaining_ms));
     cli_json_end(object);
 }
 
@@ -146,7 +148,10 @@ static void status_head(const struct lockstep_lock_status *status)
         (void)printf(", fence %" PRIu64, status->fence);
     }
     if (status->delay_remaining_ms != 0) {
-        (void)printf(", closed for another %s (lock-delay)", cli_duration_text(status->delay_remaining_ms, text));
+        (void)printf(", closed for another %s (%s)", cli_duration_text(status->delay_remaining_ms, text),
+                     details_closed_by(status));
+    } else if (status->min_hold_remaining_ms != 0) {
+        (void)printf(", min-hold for another %s", cli_duration_text(status->min_hold_remaining_ms, text));
     }
     if (status->has_value) {
         (void)printf(", value of %zu bytes: ", status->value_bytes);
@@ -155,29 +160,48 @@ static void status_head(const struct lockstep_lock_status *status)
     (void)putchar('\n');
 }
 
+static void holder_row(struct cli_table *table, const struct lockstep_holder *holder,
+                       const struct lockstep_holder_details *details)
+{
+    char session[32], token[32], fence[32], left[32], age[32];
+    char *note = details_bytes_text(details->note, details->note_bytes);
+    const char *const cells[] = {"holds", holder->owner, number_text(holder->session_id, session),
+                                 number_text(holder->token, token), number_text(holder->fence, fence),
+                                 cli_mode_name(holder->mode), cli_duration_text(holder->remaining_ms, left),
+                                 details_age_text(true, details->held_ms, age), details_cell(details->identity),
+                                 details_cell(details->address), details_cell(note)};
+    cli_table_row(table, cells);
+    free(note);
+}
+
+static void waiter_row(struct cli_table *table, const struct lockstep_waiter *waiter,
+                       const struct lockstep_waiter_details *details)
+{
+    char session[32], left[32], age[32], keys[32];
+    (void)snprintf(keys, sizeof keys, "(wants %" PRIu32 " keys)", details->keys_count);
+    const char *const cells[] = {"waits", waiter->owner, number_text(waiter->session_id, session), "", "",
+                                 cli_mode_name(waiter->mode),
+                                 waiter->remaining_ms == UINT64_MAX ? "forever" : cli_duration_text(waiter->remaining_ms, left),
+                                 details_age_text(true, details->waited_ms, age), details_cell(details->identity),
+                                 details_cell(details->address), details->keys_count > 1 ? keys : "-"};
+    cli_table_row(table, cells);
+}
+
 static void status_text(const struct lockstep_lock_status *status)
 {
-    static const char *const heads[] = {"", "OWNER", "SESSION", "TOKEN", "FENCE", "MODE", "LEFT"};
+    static const char *const heads[] = {"",     "OWNER", "SESSION",  "TOKEN",   "FENCE", "MODE",
+                                        "LEFT", "FOR",   "IDENTITY", "ADDRESS", "NOTE"};
     struct cli_table table;
-    char session[32], token[32], fence[32], left[32];
     status_head(status);
     if (status->holders_shown + status->waiters_shown == 0) {
         return;
     }
-    cli_table_begin(&table, 7, heads);
+    cli_table_begin(&table, sizeof heads / sizeof heads[0], heads);
     for (size_t i = 0; i < status->holders_shown; i++) {
-        const struct lockstep_holder *holder = &status->holders[i];
-        const char *const cells[] = {"holds", holder->owner, number_text(holder->session_id, session),
-                                     number_text(holder->token, token), number_text(holder->fence, fence),
-                                     cli_mode_name(holder->mode), cli_duration_text(holder->remaining_ms, left)};
-        cli_table_row(&table, cells);
+        holder_row(&table, &status->holders[i], status->holder_details[i]);
     }
     for (size_t i = 0; i < status->waiters_shown; i++) {
-        const struct lockstep_waiter *waiter = &status->waiters[i];
-        const char *const cells[] = {
-            "waits", waiter->owner, number_text(waiter->session_id, session), "", "", cli_mode_name(waiter->mode),
-            waiter->remaining_ms == UINT64_MAX ? "forever" : cli_duration_text(waiter->remaining_ms, left)};
-        cli_table_row(&table, cells);
+        waiter_row(&table, &status->waiters[i], status->waiter_details[i]);
     }
     cli_table_print(&table);
     cli_table_free(&table);
@@ -192,7 +216,9 @@ const struct argp *cli_status_parser(void)
     static const struct argp argp = {.options = show_options,
                                      .parser = parse_show,
                                      .args_doc = "KEY",
-                                     .doc = "Show one lock: holders, waiters, value, delay.",
+                                     .doc = "Show one lock: holders, waiters, value, delay.\v"
+                                            "LEFT is the rest of the lease or of the wait. FOR is how long the client has "
+                                            "held or waited. Clients choose their OWNER; the cluster has checked the IDENTITY.",
                                      .children = show_children};
     return &argp;
 }
@@ -239,18 +265,36 @@ static bool page_end(struct pages *pages)
     return ferror(stdout) == 0;
 }
 
-static void lock_row(struct pages *pages, const struct lockstep_lock_row *row)
+static json_t *lock_json(const struct lockstep_lock_row *row, const struct lockstep_lock_details *details)
 {
-    char holders[32], waiters[32], fence[32], session[32], left[32];
+    json_t *value = json_pack("{s:s, s:s, s:I, s:I, s:I, s:I, s:s, s:I, s:I, s:I}", "key", row->key, "mode",
+                              row->holders_count > 0 ? cli_mode_name(row->mode) : "free", "holders_count",
+                              (json_int_t)row->holders_count, "waiters_count", (json_int_t)row->waiters_count, "fence",
+                              (json_int_t)row->fence, "session_id", (json_int_t)row->session_id, "owner", row->owner,
+                              "remaining_ms", (json_int_t)row->remaining_ms, "delay_remaining_ms",
+                              (json_int_t)row->delay_remaining_ms, "min_hold_remaining_ms",
+                              (json_int_t)details->min_hold_remaining_ms);
+    details_json_age(value, "held_ms", details->held_ms);
+    details_json_age(value, "waited_ms", details->waited_ms);
+    details_json_client(value, details->identity, details->address);
+    return value;
+}
+
+/* A grant of unknown age began before the upgrade, and may be the oldest of all. */
+static bool is_wanted(const struct show_words *words, const struct lockstep_lock_row *row, int64_t held_ms)
+{
+    return !words->filters ||
+           (row->holders_count > 0 && (held_ms == LOCKSTEP_AGE_UNKNOWN || held_ms > words->held_longer_than_ms));
+}
+
+static void lock_row(struct pages *pages, const struct lockstep_lock_row *row, const struct lockstep_lock_details *details)
+{
+    char holders[32], waiters[32], fence[32], session[32], left[32], held_for[32], waited_for[32];
+    if (!is_wanted(pages->words, row, details->held_ms)) {
+        return;
+    }
     if (pages->cli->json) {
-        cli_json_row(
-            &pages->rows,
-            json_pack("{s:s, s:s, s:I, s:I, s:I, s:I, s:s, s:I, s:I}", "key", row->key, "mode",
-                      row->holders_count > 0 ? cli_mode_name(row->mode) : "free", "holders_count",
-                      (json_int_t)row->holders_count, "waiters_count", (json_int_t)row->waiters_count, "fence",
-                      (json_int_t)row->fence, "session_id", (json_int_t)row->session_id, "owner", row->owner,
-                      "remaining_ms", (json_int_t)row->remaining_ms, "delay_remaining_ms",
-                      (json_int_t)row->delay_remaining_ms));
+        cli_json_row(&pages->rows, lock_json(row, details));
         return;
     }
     bool held = row->holders_count > 0;
@@ -263,7 +307,11 @@ static void lock_row(struct pages *pages, const struct lockstep_lock_row *row)
                                  number_text(row->fence, fence),
                                  held ? number_text(row->session_id, session) : "",
                                  held ? cli_duration_text(row->remaining_ms, left) : "",
-                                 row->owner};
+                                 row->owner,
+                                 details_age_text(held, details->held_ms, held_for),
+                                 details_age_text(row->waiters_count > 0, details->waited_ms, waited_for),
+                                 details_cell(details->identity),
+                                 details_cell(details->address)};
     cli_table_row(&pages->table, cells);
 }
 
@@ -278,7 +326,7 @@ static int list_pages(struct pages *pages)
             return result;
         }
         for (size_t i = 0; i < list->count; i++) {
-            lock_row(pages, &list->rows[i]);
+            lock_row(pages, &list->rows[i], list->details[i]);
         }
         more = page_end(pages) && list->more && list->count > 0;
         if (more) {
@@ -291,16 +339,24 @@ static int list_pages(struct pages *pages)
 
 /* ---- sessions ---- */
 
-static void session_row(struct pages *pages, const struct lockstep_session_row *row)
+static json_t *session_json(const struct lockstep_session_row *row, const struct lockstep_session_details *details)
 {
-    char id[32], ttl[32], left[32], delay[32], grants[32], waits[32];
+    json_t *value = json_pack("{s:I, s:s, s:I, s:I, s:I, s:I, s:I}", "session_id", (json_int_t)row->session_id, "owner",
+                              row->owner, "ttl_ms", (json_int_t)row->ttl_ms, "remaining_ms", (json_int_t)row->remaining_ms,
+                              "lock_delay_ms", (json_int_t)row->lock_delay_ms, "grants_count",
+                              (json_int_t)row->grants_count, "waits_count", (json_int_t)row->waits_count);
+    details_json_age(value, "held_ms", details->held_ms);
+    details_json_age(value, "waited_ms", details->waited_ms);
+    details_json_client(value, details->identity, details->address);
+    return value;
+}
+
+static void session_row(struct pages *pages, const struct lockstep_session_row *row,
+                        const struct lockstep_session_details *details)
+{
+    char id[32], ttl[32], left[32], delay[32], grants[32], waits[32], held_for[32], waited_for[32];
     if (pages->cli->json) {
-        cli_json_row(
-            &pages->rows, json_pack("{s:I, s:s, s:I, s:I, s:I, s:I, s:I}", "session_id", (json_int_t)row->session_id,
-                                    "owner", row->owner, "ttl_ms", (json_int_t)row->ttl_ms, "remaining_ms",
-                                    (json_int_t)row->remaining_ms, "lock_delay_ms", (json_int_t)row->lock_delay_ms,
-                                    "grants_count", (json_int_t)row->grants_count, "waits_count",
-                                    (json_int_t)row->waits_count));
+        cli_json_row(&pages->rows, session_json(row, details));
         return;
     }
     const char *const cells[] = {number_text(row->session_id, id),
@@ -309,7 +365,11 @@ static void session_row(struct pages *pages, const struct lockstep_session_row *
                                  cli_duration_text(row->lock_delay_ms, delay),
                                  number_text(row->grants_count, grants),
                                  number_text(row->waits_count, waits),
-                                 row->owner};
+                                 row->owner,
+                                 details_age_text(row->grants_count > 0, details->held_ms, held_for),
+                                 details_age_text(row->waits_count > 0, details->waited_ms, waited_for),
+                                 details_cell(details->identity),
+                                 details_cell(details->address)};
     cli_table_row(&pages->table, cells);
 }
 
@@ -323,7 +383,7 @@ static int session_pages(struct pages *pages)
             return result;
         }
         for (size_t i = 0; i < list->count; i++) {
-            session_row(pages, &list->rows[i]);
+            session_row(pages, &list->rows[i], list->details[i]);
             after = list->rows[i].session_id;
         }
         more = page_end(pages) && list->more && list->count > 0;
@@ -351,7 +411,12 @@ static int show_pages(struct cli *cli, const struct show_words *words, const cha
 
 const struct argp *cli_list_parser(void)
 {
-    static const struct argp argp = {.options = show_options,
+    static const struct argp_option options[] = {
+        STALE_OPTION,
+        {"held-longer-than", KEY_HELD_LONGER_THAN, "DURATION", 0,
+         "only locks whose first holder has held them for longer, or for an unknown time", 1},
+        {0}};
+    static const struct argp argp = {.options = options,
                                      .parser = parse_show,
                                      .args_doc = "[PREFIX]",
                                      .doc = "List the locks in use, or those whose key begins with PREFIX.",
@@ -361,13 +426,14 @@ const struct argp *cli_list_parser(void)
 
 int cli_list(struct cli *cli, int argc, char **argv)
 {
-    static const char *const heads[] = {"KEY", "MODE", "HOLDERS", "WAITERS", "FENCE", "SESSION", "LEFT", "OWNER"};
+    static const char *const heads[] = {"KEY",  "MODE",  "HOLDERS",  "WAITERS",    "FENCE",    "SESSION",
+                                        "LEFT", "OWNER", "HELD-FOR", "WAITED-FOR", "IDENTITY", "ADDRESS"};
     struct show_words words = {.cli = cli, .arguments_max = 1};
     cli_parse(cli_list_parser(), argc, argv, &words);
     if (words.arguments_count > 0) {
         cli_key_check(words.arguments[0], true);
     }
-    return show_pages(cli, &words, "locks", 8, heads, list_pages);
+    return show_pages(cli, &words, "locks", sizeof heads / sizeof heads[0], heads, list_pages);
 }
 
 const struct argp *cli_sessions_parser(void)
@@ -382,10 +448,11 @@ const struct argp *cli_sessions_parser(void)
 
 int cli_sessions(struct cli *cli, int argc, char **argv)
 {
-    static const char *const heads[] = {"SESSION", "TTL", "LEFT", "LOCK-DELAY", "LOCKS", "WAITS", "OWNER"};
+    static const char *const heads[] = {"SESSION", "TTL",      "LEFT",       "LOCK-DELAY", "LOCKS",  "WAITS",
+                                        "OWNER",   "HELD-FOR", "WAITED-FOR", "IDENTITY",   "ADDRESS"};
     struct show_words words = {.cli = cli};
     cli_parse(cli_sessions_parser(), argc, argv, &words);
-    return show_pages(cli, &words, "sessions", 7, heads, session_pages);
+    return show_pages(cli, &words, "sessions", sizeof heads / sizeof heads[0], heads, session_pages);
 }
 
 /* ---- check ---- */

@@ -48,6 +48,9 @@ void cli_key_check(const char *key, bool is_prefix)
     if (strlen(key) > LOCKSTEP_KEY_BYTES_MAX || cli_json_wanted()) {
         return; /* Programs choose their keys on purpose. */
     }
+    if (key[0] != '\0' && key[strlen(key) - 1] == '*') {
+        cli_warn("UNUSUAL_KEY", "\"%s\" is no pattern: its * is part of the name. lockstep list PREFIX finds several locks", key);
+    }
     for (const char *at = key; *at != '\0'; at++) {
         if (*at != '/' || (size > 0 && usual[size - 1] != '/')) {
             usual[size++] = *at;

@@ -135,7 +135,7 @@ static int read_rules(struct access_words *words)
     }
     char why[RULES_WHY_BYTES];
     words->file = (struct proto_bytes){data, (uint32_t)size};
-    words->rules = rules_parse(words->file, why);
+    words->rules = rules_parse_new(words->file, why);
     if (words->rules == NULL) {
         return cli_report(CLI_EXIT_USAGE, "INVALID", path, "%s", why);
     }
@@ -158,7 +158,7 @@ static int check_request(const struct access_words *words)
         return cli_report(CLI_EXIT_USAGE, "INVALID", words->arguments[2], "allowed are read, lock and break");
     }
     if (!all && !proto_key_valid(proto_text(key))) {
-        return cli_report(CLI_EXIT_USAGE, "INVALID", key, "allowed are * and 1..256 bytes of [A-Za-z0-9._:/@-]");
+        return cli_report(CLI_EXIT_USAGE, "INVALID", key, "allowed are * and 1..256 bytes of UTF-8 without control characters");
     }
     (void)rules_certificate_name(name); /* for its case, if it is one */
     const struct rules_identity *identity = rules_find_identity(words->rules, proto_text(name));
@@ -179,6 +179,18 @@ static int check_request(const struct access_words *words)
     return CLI_EXIT_OK;
 }
 
+/* Values stay when their locks are released, so locks-max does not bound them. */
+static void warn_of_unlimited_bytes(const struct rules *rules)
+{
+    for (size_t i = 0; i < rules->sections_count; i++) {
+        const uint64_t *max = rules->sections[i].quotas.max;
+        if (max[PROTO_QUOTA_LOCKS] != PROTO_UNLIMITED && max[PROTO_QUOTA_BYTES] == PROTO_UNLIMITED) {
+            cli_warn("UNLIMITED_BYTES", "[%s] has locks-max but no bytes-max, so its values can fill the cluster's memory",
+                     rules->sections[i].name);
+        }
+    }
+}
+
 static int check(const struct access_words *words)
 {
     size_t count = words->rules->identities_count;
@@ -189,6 +201,7 @@ static int check(const struct access_words *words)
         cli_json_end(json_pack("{s:b, s:I}", "valid", true, "identities_count", (json_int_t)count));
     } else {
         (void)printf("valid, with %zu %s\n", count, count == 1 ? "identity" : "identities");
+        warn_of_unlimited_bytes(words->rules);
     }
     return CLI_EXIT_OK;
 }

@@ -56,6 +56,24 @@ static int not_held(const struct admin_words *words)
                       "token %" PRIu64 " does not hold this lock", words->token);
 }
 
+/* A key without a holder may still be closed. Before feature level 3, nothing opens it. */
+static int open_key(const struct admin_words *words, struct lockstep_client *client)
+{
+    int result = lockstep_force_open(client, words->subject, words->token, words->reason);
+    if (result == LOCKSTEP_NOT_FOUND || result == LOCKSTEP_UNSUPPORTED) {
+        return not_held(words);
+    }
+    if (result != LOCKSTEP_OK) {
+        return cli_fail(words->subject, result);
+    }
+    if (words->cli->json) {
+        cli_json_end(json_pack("{s:i, s:b}", "count", 0, "opened", true));
+    } else {
+        (void)puts("0 grants ended; the lock-delay or min-hold has ended");
+    }
+    return CLI_EXIT_OK;
+}
+
 static int finish(const struct admin_words *words, int result, uint64_t count)
 {
     if (result != LOCKSTEP_OK) {
@@ -80,7 +98,9 @@ const struct argp *cli_force_release_parser(void)
                                      .args_doc = "KEY --reason R",
                                      .doc = "Take a lock away from its holders.\v"
                                             "The cluster notifies the holders that it can reach. They may still write to "
-                                            "your storage: only fences prevent that.",
+                                            "your storage: only fences prevent that.\n\n"
+                                            "If the key has no holder, the command ends its lock-delay and its min-hold. "
+                                            "So a held key with a min-hold is free after the second call.",
                                      .children = admin_children};
     return &argp;
 }
@@ -93,7 +113,7 @@ int cli_force_release(struct cli *cli, int argc, char **argv)
     struct lockstep_client *client = cli_client(cli);
     int result = lockstep_force_release(client, words.subject, words.token, words.reason, &count);
     bool not_found = result == LOCKSTEP_NOT_FOUND || result == LOCKSTEP_NOT_HELD;
-    int code = not_found ? not_held(&words) : finish(&words, result, count);
+    int code = not_found ? open_key(&words, client) : finish(&words, result, count);
     lockstep_client_free(client);
     return code;
 }

@@ -17,7 +17,6 @@
  *       command, the lock is kept. */
 #include <errno.h>
 #include <fcntl.h>
-#include <inttypes.h>
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -28,12 +27,13 @@
 
 #include "cli/cli.h"
 #include "cli/lock/command.h"
+#include "cli/lock/environment.h"
 #include "cli/lock/guard.h"
 #include "cli/lock/process_tree.h"
 #include "cli/lock/waiting.h"
 #include "cli/wanted.h"
 
-enum { KEY_GRACE = 0x400, SLACK_MS = 200, TTL_MS_DEFAULT = 10 * 1000, GRACE_MS_MAX = 5 * 1000, UNDIVIDED_MS = 50 };
+enum { KEY_GRACE = 0x400, KEY_ALSO, SLACK_MS = 200, TTL_MS_DEFAULT = 10 * 1000, GRACE_MS_MAX = 5 * 1000, UNDIVIDED_MS = 50 };
 enum { CLEARING_POLL_MS = 100, SURVIVOR_POLL_MS = 1000 };
 
 struct run {
@@ -307,13 +307,6 @@ static void signal_cb(uv_signal_t *signal, int number)
     }
 }
 
-static void set_variable(const char *name, uint64_t number)
-{
-    char text[32];
-    (void)snprintf(text, sizeof text, "%" PRIu64, number);
-    (void)setenv(name, text, 1);
-}
-
 static void start_command(struct run *run)
 {
     char handle[LOCKSTEP_HANDLE_BYTES_MAX];
@@ -322,12 +315,7 @@ static void start_command(struct run *run)
         guard_give_handle(&run->guard, handle);
         explicit_bzero(handle, sizeof handle);
     }
-    (void)setenv("LOCKSTEP_ENDPOINTS", run->cli->endpoints, 1); /* a lockstep within asks the same cluster */
-    (void)(run->cli->identity[0] != '\0' ? setenv("LOCKSTEP_IDENTITY", run->cli->identity, 1) : unsetenv("LOCKSTEP_IDENTITY"));
-    (void)setenv("LOCKSTEP_KEY", run->wanted.key, 1);
-    set_variable("LOCKSTEP_TOKEN", lockstep_lock_token(run->lock));
-    set_variable("LOCKSTEP_FENCE", lockstep_lock_fence(run->lock));
-    waiting_mark_command(run->wanted.key, lockstep_lock_token(run->lock));
+    environment_describe(run->cli, run->lock);
     int error = command_start(&run->child, run->command);
     if (error != 0) {
         bool missing = error == ENOENT;
@@ -365,6 +353,9 @@ static error_t parse_lock(int key, char *argument, struct argp_state *state)
         return 0;
     case KEY_GRACE:
         run->grace_ms = cli_duration("--grace", argument, 0, LOCKSTEP_TTL_MS_MAX);
+        return 0;
+    case KEY_ALSO:
+        cli_wanted_add_key(&run->wanted, argument);
         return 0;
     case ARGP_KEY_ARG:
         if (run->wanted.key != NULL) {
@@ -472,7 +463,7 @@ static int start_acquire(struct run *run)
     struct lockstep_acquire_options wish;
     char owner[LOCKSTEP_OWNER_BYTES_MAX + 1];
     cli_client_options(run->cli, &options);
-    options.owner = guard_owner(&run->guard, owner);
+    options.owner = run->wanted.owner != NULL ? run->wanted.owner : guard_owner(&run->guard, owner);
     options.session_ttl_ms = run->wanted.ttl_ms;
     options.lock_delay_ms = run->wanted.lock_delay_ms;
     options.lost_lead_ms = lead_ms(run);
@@ -490,7 +481,7 @@ static int start_acquire(struct run *run)
     run->waiting = true;
     result = lockstep_async_acquire(run->async, run->wanted.key, &wish, acquired_cb, run);
     if (result == LOCKSTEP_OK) {
-        waiting_begin(&run->progress, &run->loop, run->cli, run->wanted.key, run->async);
+        waiting_begin(&run->progress, &run->loop, run->cli, &run->wanted, run->async);
     }
     return result;
 }
@@ -538,6 +529,7 @@ const struct argp *cli_lock_parser(void)
     static const struct argp_option argp_options[] = {
         {"grace", KEY_GRACE, "DURATION", 0,
          "time between SIGTERM and SIGKILL when processes are stopped; default: a quarter of the ttl, at most 5s", 1},
+        {"also", KEY_ALSO, "KEY", 0, "up to 15 times; take this key as well: all keys or none, exclusively", 1},
         {0}};
     static const struct argp_child children[] = {{&cli_common_argp, 0, NULL, 0}, {&cli_wanted_argp, 0, NULL, 0}, {0}};
     static const struct argp argp = {
@@ -548,6 +540,7 @@ const struct argp *cli_lock_parser(void)
                "Without --try or --wait, it waits forever, even while the cluster is down. On a terminal, it prints what it waits "
                "for. The exit code is that of COMMAND, or one of those in lockstep --help.\n\n"
                "The environment of COMMAND has LOCKSTEP_KEY, LOCKSTEP_TOKEN, LOCKSTEP_FENCE and LOCKSTEP_ENDPOINTS. "
+               "The key of the first --also has LOCKSTEP_KEY_2, LOCKSTEP_TOKEN_2 and LOCKSTEP_FENCE_2, and so on. "
                "LOCKSTEP_LOCKS lists all locks that COMMAND runs under. COMMAND gets all signals that are sent to lockstep, except "
                "those that were ignored from the start (nohup).\n\n"
                "If the lock is about to be lost, COMMAND and its children get SIGTERM, and then SIGKILL before another client can "

@@ -2,53 +2,30 @@
  *
  *  W1  On a terminal it does so after a second, and again whenever that changes.
  *  W2  A command that waits for the lock under which it runs never gets it. That is always told, once.
- *  W3  The acquire is not touched: the questions have a client of their own, with short timeouts and without a session. */
+ *  W3  The acquire is not touched: the questions have a client of their own, with short timeouts and without a session.
+ *  W4  Of several keys, it names the first one that is in the way. */
 #include "cli/lock/waiting.h"
 
 #include <inttypes.h>
 #include <stdio.h>
-#include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
 
+#include "cli/details.h"
+#include "cli/lock/environment.h"
+
 enum { FIRST_MS = 1000, NEXT_MS = 5000, ANSWER_MS = 1000, CONNECT_MS = 300 };
-
-/* "TOKEN=KEY TOKEN=KEY": the locks that this process runs under. No key has a space or "=" in it. */
-static const char variable[] = "LOCKSTEP_LOCKS";
-
-void waiting_mark_command(const char *key, uint64_t token)
-{
-    const char *outer = getenv(variable);
-    char *text = NULL;
-    if (asprintf(&text, "%s%s%" PRIu64 "=%s", outer == NULL ? "" : outer, outer == NULL ? "" : " ", token, key) > 0) {
-        (void)setenv(variable, text, 1);
-        free(text);
-    }
-}
-
-/* Whether a lock on this key, by this token if it is not 0, is one that we run under. */
-static bool runs_under(const char *key, uint64_t token)
-{
-    const char *at = getenv(variable);
-    while (at != NULL && *at != '\0') {
-        char *end = NULL;
-        uint64_t number = strtoull(at, &end, 10);
-        size_t size = strcspn(end, " ");
-        bool same_key = size == strlen(key) + 1 && strncmp(end + 1, key, size - 1) == 0;
-        if (same_key && (token == 0 || token == number)) {
-            return true;
-        }
-        at = end + size + (end[size] == ' ');
-    }
-    return false;
-}
 
 /* ---- the message ---- */
 
 static void describe_holder(const struct lockstep_lock_status *status, char *ret_text, size_t size)
 {
+    if (status->holders_shown == 0 && status->delay_remaining_ms > 0) {
+        (void)snprintf(ret_text, size, "closed by the %s of its last holder", details_closed_by(status));
+        return;
+    }
     if (status->holders_shown == 0) {
-        (void)snprintf(ret_text, size, "%s", status->delay_remaining_ms > 0 ? "closed by the lock-delay of its last holder" : "free");
+        (void)snprintf(ret_text, size, "free");
         return;
     }
     const char *owner = status->holders[0].owner;
@@ -85,7 +62,7 @@ static void show(struct waiting *waiting, const char *message)
 static void warn_of_itself(struct waiting *waiting, const struct lockstep_lock_status *status)
 {
     for (size_t i = 0; i < status->holders_shown && !waiting->warned; i++) {
-        if (runs_under(waiting->key, status->holders[i].token)) {
+        if (environment_has_lock(waiting->key, status->holders[i].token)) {
             waiting->warned = true;
             cli_warn("WAITS_FOR_ITSELF",
                      "%s is held by the \"lockstep lock\" that started this command; it is not released before this command ends",
@@ -111,6 +88,15 @@ static bool is_limited(const struct waiting *waiting)
 
 /* ---- asking ---- */
 
+static void ask_for_key(struct waiting *waiting, size_t index);
+
+/* W4 */
+static bool is_in_the_way(const struct waiting *waiting, const struct lockstep_lock_status *status)
+{
+    return status->holders_count > 0 || status->delay_remaining_ms > 0 ||
+           (status->waiters_shown > 0 && status->waiters[0].session_id != lockstep_async_session_id(waiting->acquiring));
+}
+
 static void answered_cb(void *arg, int result, struct lockstep_lock_status *status)
 {
     struct waiting *waiting = arg;
@@ -119,6 +105,11 @@ static void answered_cb(void *arg, int result, struct lockstep_lock_status *stat
     char place[96];
     if (waiting->ended) {
         lockstep_lock_status_free(status);
+        return;
+    }
+    if (result == LOCKSTEP_OK && waiting->key_index < waiting->wanted->also_count && !is_in_the_way(waiting, status)) {
+        lockstep_lock_status_free(status);
+        ask_for_key(waiting, waiting->key_index + 1);
         return;
     }
     if (result == LOCKSTEP_OK) {
@@ -137,6 +128,16 @@ static void answered_cb(void *arg, int result, struct lockstep_lock_status *stat
     waiting->asking = NULL;
 }
 
+static void ask_for_key(struct waiting *waiting, size_t index)
+{
+    waiting->key_index = index;
+    waiting->key = cli_wanted_key_at(waiting->wanted, index);
+    if (lockstep_async_lock_status(waiting->asking, waiting->key, false, answered_cb, waiting) != LOCKSTEP_OK) {
+        lockstep_async_close(waiting->asking, NULL, NULL);
+        waiting->asking = NULL;
+    }
+}
+
 static void ask_cb(uv_timer_t *timer)
 {
     struct waiting *waiting = timer->data;
@@ -151,20 +152,21 @@ static void ask_cb(uv_timer_t *timer)
     if (lockstep_async_create(timer->loop, &options, &waiting->asking) != LOCKSTEP_OK) {
         return; /* for example, no descriptor: the acquire continues without a message */
     }
-    if (lockstep_async_lock_status(waiting->asking, waiting->key, false, answered_cb, waiting) != LOCKSTEP_OK) {
-        lockstep_async_close(waiting->asking, NULL, NULL);
-        waiting->asking = NULL;
-    }
+    ask_for_key(waiting, 0);
 }
 
-void waiting_begin(struct waiting *ret_waiting, uv_loop_t *loop, const struct cli *cli, const char *key,
+void waiting_begin(struct waiting *ret_waiting, uv_loop_t *loop, const struct cli *cli, const struct cli_wanted *wanted,
                    struct lockstep_async *acquiring)
 {
-    *ret_waiting = (struct waiting){.cli = cli, .key = key, .acquiring = acquiring};
+    bool is_nested = false;
+    for (size_t i = 0; i <= wanted->also_count; i++) {
+        is_nested = is_nested || environment_has_lock(cli_wanted_key_at(wanted, i), 0);
+    }
+    *ret_waiting = (struct waiting){.cli = cli, .wanted = wanted, .key = wanted->key, .acquiring = acquiring};
     ret_waiting->shows = isatty(STDERR_FILENO) == 1 && !cli->json;
     (void)uv_timer_init(loop, &ret_waiting->timer);
     ret_waiting->timer.data = ret_waiting;
-    if (ret_waiting->shows || runs_under(key, 0)) {
+    if (ret_waiting->shows || is_nested) {
         (void)uv_timer_start(&ret_waiting->timer, ask_cb, FIRST_MS, NEXT_MS);
     }
 }

@@ -4,10 +4,12 @@
 
 #include <uv.h>
 
-#include "cli/cli.h"
+#include "cli/wanted.h"
 
 struct waiting {
     const struct cli *cli;
+    const struct cli_wanted *wanted;
+    size_t key_index; /* of the key that was asked for last, */
     const char *key;
     struct lockstep_async *acquiring; /* the client that waits */
     struct lockstep_async *asking;    /* asks for the lock's state; NULL between two questions */
@@ -19,14 +21,11 @@ struct waiting {
     char shown[1024]; /* the last message */
 };
 
-/* An acquire of `key` has begun. Ends with waiting_end(), and is closed when the loop ends. */
-void waiting_begin(struct waiting *ret_waiting, uv_loop_t *loop, const struct cli *cli, const char *key,
+/* An acquire has begun. Ends with waiting_end(), and is closed when the loop ends. */
+void waiting_begin(struct waiting *ret_waiting, uv_loop_t *loop, const struct cli *cli, const struct cli_wanted *wanted,
                    struct lockstep_async *acquiring);
 void waiting_end(struct waiting *waiting);
 /* The acquire's on_limited, with the struct waiting: a limit keeps it out of the queue. */
 void waiting_limited_cb(void *arg, const char *detail);
-
-/* Before the command starts: tell every `lockstep lock` that it runs which lock it runs under. */
-void waiting_mark_command(const char *key, uint64_t token);
 
 #endif

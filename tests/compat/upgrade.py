@@ -175,15 +175,33 @@ class Upgrade:
         follower = next(row["node_id"] for row in before["nodes"] if not row["is_leader"])
         self.nodes.stop(follower)
         self.nodes.start(follower, programs)  # it is connected a moment later
+        refused = self.nodes.lockstep("lock", "jobs/a b", "--", "true",
+                                      programs=programs, codes=None)
+        cluster.check("UNSUPPORTED" in refused.stderr, f"before the upgrade: {refused}")
         self.nodes.command(programs, "cluster", "upgrade")
         after = self.nodes.command(programs, "cluster", "status")
         cluster.check(after["feature_level"] == newest and not after["upgrade_pending"], f"{after}")
+        self.use_level_3(programs)
         enough = self.acquire(programs) + GRANTS_AFTER_UPGRADE
         cluster.wait_until("more grants", lambda: self.acquire(programs) > enough)
         self.compare_states()
         self.replace(follower, programs, by_snapshot=True)  # one that has the newest format
         self.compare_states()
         print(f"  feature level {level} to {newest}")
+
+    def use_level_3(self, programs):
+        """New keys, a note and a min-hold stay in the state. A released list omits those keys."""
+        self.nodes.command(programs, "acquire", "jobs/größe", "--ttl=10m", "--note=a note")
+        self.nodes.lockstep("lock", "jobs/a b", "--also=jobs/b",
+                            "--min-hold=10m", "--", "true", programs=programs)
+        old, new = ({row["key"]: row for row in self.nodes.command(of, "list", "jobs/")["locks"]}
+                    for of in (self.released, programs))
+        cluster.check("jobs/b" in old and set(new) - set(old) == {"jobs/größe", "jobs/a b"},
+                      f"the lists are {old} and {new}")
+        cluster.check(new["jobs/nightly"]["held_ms"] is None
+                      and new["jobs/größe"]["held_ms"] is not None, f"wrong ages: {new}")
+        self.nodes.lockstep("lock", "jobs/b", "--try", "--", "true",
+                            programs=self.released, codes=(120,))
 
     def finish(self):
         """Nobody has lost a lock or a place in a queue, and the old waiters get their turn."""

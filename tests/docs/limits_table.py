@@ -24,6 +24,9 @@ REQUEST = [
     ("Shortest TTL, in ms", "PROTO_TTL_MS_MIN", INVALID),
     ("Longest TTL, in ms", "PROTO_TTL_MS_MAX", INVALID),
     ("Longest lock-delay, in ms", "PROTO_LOCK_DELAY_MS_MAX", INVALID),
+    ("Longest min-hold, in ms", "PROTO_MIN_HOLD_MS_MAX", INVALID),
+    ("Keys of one acquire", "PROTO_KEYS_MAX", "`MALFORMED`"),
+    ("Bytes of a note", "PROTO_NOTE_BYTES_MAX", INVALID),
     ("Longest wait that ends, in ms", "PROTO_WAIT_MS_MAX", INVALID),
     ("Permits of a lock", "PROTO_PERMITS_MAX", INVALID),
     ("Rows in a page of a list", "PROTO_LIST_MAX", INVALID),
@@ -72,6 +75,7 @@ MESSAGE = [
     ("Bytes of a backup in one reply", "PROTO_BACKUP_BYTES_MAX", ""),
     ("Bytes of the metrics of a node", "PROTO_METRICS_BYTES_MAX", ""),
     ("Bytes of a refusal's detail", "PROTO_DETAIL_BYTES_MAX", ""),
+    ("Bytes of the rows of a reply", "PROTO_ROWS_BYTES_MAX", "the reply has fewer rows"),
     ("Bytes of an address", "PROTO_ADDRESS_BYTES_MAX", ""),
 ]
 TABLES = {"request": REQUEST, "cluster": STATE, "node": NODE, "client": CLIENT,
@@ -81,7 +85,8 @@ TABLES = {"request": REQUEST, "cluster": STATE, "node": NODE, "client": CLIENT,
 INTERNAL = {"PROTO_KEY_BYTES_MIN", "PROTO_SECRET_BYTES", "PROTO_DIGEST_BYTES",
             "PROTO_RULES_REQUEST_BYTES_MAX", "PROTO_PASSWORD_DIGEST_BYTES",
             "PROTO_FRAME_HEADER_BYTES", "FSM_ENTRY_BYTES_MAX", "FSM_ENTRY_COMMANDS_MAX",
-            "FSM_EXPIRIES_PER_ENTRY", "FSM_RELEASES_PER_ENTRY"}
+            "FSM_EXPIRIES_PER_ENTRY", "FSM_RELEASES_PER_ENTRY", "PROTO_ROW_BYTES_MAX",
+            "PROTO_CLIENT_ADDRESS_BYTES_MAX", "FSM_VALUE_OVERHEAD_BYTES"}
 
 
 def missing():

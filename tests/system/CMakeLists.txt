@@ -18,6 +18,7 @@ lockstep_command_test(system_cli COMMAND "${stories}/cli.sh" LABELS system TIMEO
 lockstep_command_test(system_cli_processes COMMAND "${stories}/cli_processes.py" LABELS system TIMEOUT 300)
 lockstep_command_test(system_cli_cluster COMMAND "${stories}/cli_cluster.sh" LABELS system TIMEOUT 300)
 lockstep_command_test(system_cli_input COMMAND "${stories}/cli_input.sh" LABELS system TIMEOUT 120)
+lockstep_command_test(system_cli_keys COMMAND "${stories}/cli_keys.sh" LABELS system TIMEOUT 300)
 lockstep_command_test(system_cli_mistakes COMMAND "${stories}/cli_mistakes.sh" LABELS system TIMEOUT 300)
 lockstep_command_test(system_formations COMMAND "${stories}/formations.sh" LABELS system TIMEOUT 300)
 lockstep_command_test(system_failover COMMAND "${stories}/failover.sh" LABELS system TIMEOUT 300)
