@@ -15,7 +15,8 @@ import xml.etree.ElementTree as ElementTree
 from pathlib import Path
 
 # A test is built by the target test_NAME, but for these.
-TARGETS = {"scenarios": "run_stories", "model": "test_model", "sim": "sim", "sim_seeds": "sim"}
+TARGETS = {"scenarios": "run_stories", "model": "test_model", "sim": "sim", "sim_seeds": "sim",
+           "system_restore": "installed", "system_wrong_targets": "installed"}
 BUILD_SECONDS_MAX = 900
 TEST_SECONDS_MAX = 120  # a mutant may hang; the slowest of the tests that are named needs a fraction
 

@@ -307,7 +307,7 @@ says 'such as 500ms, 30s, 5m or 2h'
 expect_code 64 "$lockstep" lock demo --ttl 5d -- true
 expect_code 64 "$lockstep" lock demo --ttl -1s -- true
 expect_code 64 "$lockstep" lock demo --ttl 1ms -- true
-expect_code 64 "$lockstep" lock 'no blanks allowed' -- true
+expect_code 64 "$lockstep" lock $'no\ttabs' -- true
 says key
 expect_code 64 "$lockstep" lock demo
 says command
