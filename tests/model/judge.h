@@ -8,10 +8,13 @@
  *   J3  tokens strictly increase; an exclusive grant's fence is its token, in a shared period all fences are the first's
  *   J4  held, queued: only if something really stood in the way
  *   J5  release, extend, set_value: done if and only if the token is a live grant of that very session
- *   J6  after each entry nobody waits at the front of a queue who could be granted
+ *   J6  after each entry nobody waits at the front of a queue who could be granted; but the keys that a command
+ *       takes a request for several keys from may be handed on by the next entry
  *   J7  what is due has ended, and nothing else has: sessions, own leases, waits, lock-delays
  *   J8  the same request id again gets the same answer and changes nothing
- *   J9  deadlines are what the leases say */
+ *   J9  deadlines are what the leases say
+ *   J10  nobody is granted a key before its min_hold is over, unless an administrator has opened it
+ *   J11  a request for several keys is granted all of them, with consecutive tokens, or none; J2 holds for each */
 #ifndef LOCKSTEP_TESTS_MODEL_JUDGE_H
 #define LOCKSTEP_TESTS_MODEL_JUDGE_H
 

@@ -167,9 +167,10 @@ void j_grant_remove(struct judge *judge, struct j_grant *grant)
 
 void j_waiter_remove(struct judge *judge, struct j_waiter *waiter)
 {
-    size_t behind = (size_t)(&judge->waiters[judge->waiters_count] - (waiter + 1));
-    memmove(waiter, waiter + 1, behind * sizeof *waiter);
-    judge->waiters_count--;
+    unsigned count = waiter->keys_count;
+    size_t behind = (size_t)(&judge->waiters[judge->waiters_count] - (waiter + count));
+    memmove(waiter, waiter + count, behind * sizeof *waiter);
+    judge->waiters_count -= count;
 }
 
 void j_session_end(struct judge *judge, struct j_session *session, bool delay)
@@ -184,6 +185,7 @@ void j_session_end(struct judge *judge, struct j_session *session, bool delay)
         if (delay && grant->mode == PROTO_MODE_EXCLUSIVE && session->delay_ms > 0) {
             judge->delays[grant->key].until_ms = judge->time_ms + session->delay_ms;
             memcpy(judge->delays[grant->key].digest, session->digest, PROTO_DIGEST_BYTES);
+            judge->closing_tokens[grant->key] = grant->token;
         }
         j_grant_remove(judge, grant);
     }
@@ -223,4 +225,41 @@ bool j_somebody_waits(struct judge *judge, unsigned key, const struct j_waiter *
 bool j_delayed(const struct judge *judge, unsigned key)
 {
     return judge->delays[key].until_ms > judge->time_ms;
+}
+
+bool j_in_min_hold(const struct judge *judge, unsigned key)
+{
+    return judge->min_holds_until_ms[key] > judge->time_ms;
+}
+
+bool j_has_turn(struct judge *judge, const struct j_waiter *waiter)
+{
+    for (const struct j_waiter *each = waiter; each < waiter + waiter->keys_count; each++) {
+        if (j_delayed(judge, each->key) || j_in_min_hold(judge, each->key) ||
+            j_somebody_waits(judge, each->key, each) ||
+            !j_admits(judge, each->key, each->mode, each->permits, each->limit)) {
+            return false;
+        }
+    }
+    return true;
+}
+
+bool j_returns(struct judge *judge, const struct j_waiter *waiter)
+{
+    const struct j_delay *delay = &judge->delays[waiter->key];
+    uint64_t until_ms = judge->min_holds_until_ms[waiter->key];
+    return waiter->keys_count == 1 && judge->time_before_ms < until_ms && until_ms <= judge->time_ms &&
+           until_ms < delay->until_ms &&
+           memcmp(delay->digest, j_session(judge, waiter->session)->digest, PROTO_DIGEST_BYTES) == 0;
+}
+
+bool j_open(struct judge *judge, unsigned key, uint64_t token)
+{
+    bool closed = j_delayed(judge, key) || j_in_min_hold(judge, key);
+    bool held = !j_admits(judge, key, PROTO_MODE_EXCLUSIVE, 0, 0);
+    if (!closed || held || (token != 0 && token != judge->closing_tokens[key])) {
+        return false;
+    }
+    judge->delays[key].until_ms = judge->min_holds_until_ms[key] = 0;
+    return true;
 }

@@ -9,7 +9,7 @@
 
 #include "tests/model/judge.h"
 
-enum { J_SESSIONS = 4096, J_GRANTS = 512, J_WAITERS = 512, J_KEYS = 64, J_ANSWERS = FSM_WINDOW_REPLIES_MAX, J_KEY_BYTES = 16 };
+enum { J_SESSIONS = 4096, J_GRANTS = 512, J_WAITERS = 1024, J_KEYS = 96, J_ANSWERS = FSM_WINDOW_REPLIES_MAX, J_KEY_BYTES = 16 };
 
 struct j_answer {
     uint64_t id;
@@ -35,11 +35,14 @@ struct j_grant {
     uint32_t permits, limit, holds;
 };
 
+/* A request for several keys has one for each, side by side and in its order. */
 struct j_waiter {
     unsigned key;
     uint64_t session, id, deadline_ms, ttl_ms;
     int mode;
     uint32_t permits, limit;
+    uint64_t min_hold_ms;
+    unsigned keys_count;
 };
 
 struct j_delay {
@@ -52,6 +55,10 @@ struct judge {
     char keys[J_KEYS][J_KEY_BYTES];
     unsigned keys_count;
     struct j_delay delays[J_KEYS];
+    uint64_t min_holds_until_ms[J_KEYS];
+    uint64_t closing_tokens[J_KEYS]; /* of the grant whose min_hold or lock-delay came last */
+    uint64_t time_before_ms;         /* of the entry before */
+    bool may_be_pending[J_KEYS];     /* J6 */
     uint64_t fences_left[J_KEYS]; /* of a grant that the present command took away: its period may go on, see judge.c */
     struct j_session sessions[J_SESSIONS];
     unsigned sessions_count;
@@ -65,6 +72,13 @@ struct judge {
 };
 
 #define J_NEVER UINT64_MAX
+
+/* judge.c. @return the message. */
+__attribute__((format(printf, 2, 3))) const char *j_wrong(struct judge *judge, const char *format, ...);
+
+/* judge_acquire.c. Each returns NULL, or what was wrong. */
+const char *judge_acquire(struct judge *judge, const struct fsm_command *command, const struct proto_reply *reply);
+const char *judge_grants(struct judge *judge, const struct j_waiter *request, const struct proto_reply *reply);
 
 /* judge_state.c */
 unsigned j_key(struct judge *judge, struct proto_bytes key);
@@ -90,5 +104,12 @@ bool j_admits(struct judge *judge, unsigned key, int mode, uint32_t permits, uin
 /* Somebody who may still be granted waits for the key; `before` NULL: anybody, else in front of that one. */
 bool j_somebody_waits(struct judge *judge, unsigned key, const struct j_waiter *before);
 bool j_delayed(const struct judge *judge, unsigned key);
+bool j_in_min_hold(const struct judge *judge, unsigned key);
+/* It is first in the queue of each of its keys, and each is open and admits it. */
+bool j_has_turn(struct judge *judge, const struct j_waiter *waiter);
+/* The key's min_hold has ended with this entry, and left a lock-delay of the waiter's own client. */
+bool j_returns(struct judge *judge, const struct j_waiter *waiter);
+/* A force-release with `opens`. @return whether it found the key closed. */
+bool j_open(struct judge *judge, unsigned key, uint64_t token);
 
 #endif

@@ -1,6 +1,6 @@
 /* Random commands against the judge. Few clients, few keys, short times: everything meets everything.
  *
- *   test_model [--seed N] [--seeds N] [--entries N]
+ *   test_model [--seed N] [--seeds N] [--entries N] [--level N]
  * prints the seed of a run that failed and the command that repeats it. */
 #include <inttypes.h>
 #include <stdio.h>
@@ -9,6 +9,7 @@
 
 #include "common/assert.h"
 #include "raft_fsm/fsm.h"
+#include "raft_fsm/levels.h"
 #include "tests/model/judge.h"
 #include "tests/support/random.h"
 
@@ -25,7 +26,17 @@ struct client {
     uint64_t proof, session, last_id;
 };
 
+/* From level 2 on, a request that is sent again must have the same arguments. */
+struct sent {
+    uint64_t session, id;
+    enum proto_kind kind;
+    union proto_request_body body;
+};
+
 struct world {
+    unsigned level;
+    struct sent *sent;
+    size_t sent_count;
     uint64_t random;
     uint64_t time_ms;
     struct client clients[CLIENTS];
@@ -53,6 +64,24 @@ static uint64_t draw_ttl(struct world *world)
     return draw(world, 3) == 0 ? 0 : 100 + draw(world, 2000);
 }
 
+static void draw_level_3(struct world *world, struct proto_lock_acquire *acquire)
+{
+    /* The further keys are msgpack strings: \241 begins one of one byte, \243 one of three. */
+    static const char *const sets[][2] = {
+        {"a", "\241b"},   {"b", "\241a"},         {"b", "\243c/1"},        {"c/1", "\243c/2"},
+        {"c/2", "\241a"}, {"c/2", "\241b\241a"}, {"a", "\243c/1\243c/2"}, {"c/1", "\241a\243c/2\241b"}};
+    if (draw(world, 3) == 0) {
+        const char *const *set = sets[draw(world, sizeof sets / sizeof sets[0])];
+        *acquire = (struct proto_lock_acquire){.key = proto_text(set[0]),
+                                               .also = proto_text(set[1]),
+                                               .wait_ms = acquire->wait_ms,
+                                               .ttl_ms = acquire->ttl_ms};
+    }
+    if (acquire->mode == PROTO_MODE_EXCLUSIVE && !acquire->reentrant && draw(world, 3) == 0) {
+        acquire->min_hold_ms = 1 + draw(world, draw(world, 2) == 0 ? 500 : 6000);
+    }
+}
+
 static void draw_acquire(struct world *world, struct proto_lock_acquire *acquire)
 {
     acquire->key = draw_key(world);
@@ -65,6 +94,9 @@ static void draw_acquire(struct world *world, struct proto_lock_acquire *acquire
     acquire->wait_ms = wait == 0 ? 0 : wait == 1 ? PROTO_WAIT_FOREVER : 1 + draw(world, 3000);
     acquire->reentrant = draw(world, 4) == 0;
     acquire->ttl_ms = draw_ttl(world);
+    if (world->level >= 3) {
+        draw_level_3(world, acquire);
+    }
 }
 
 static void draw_open(struct world *world, struct client *client, struct fsm_command *command)
@@ -73,6 +105,9 @@ static void draw_open(struct world *world, struct client *client, struct fsm_com
     memcpy(command->digest, client->digest, PROTO_DIGEST_BYTES);
     command->body.session_open.ttl_ms = 500 + draw(world, 5000);
     command->body.session_open.lock_delay_ms = draw(world, 3) == 0 ? draw(world, 1000) : 0;
+    if (world->level >= 3) {
+        command->body.session_open.lock_delay_ms *= 5; /* so that some outlast a min_hold */
+    }
     command->body.session_open.resume_id = draw(world, 3) == 0 ? client->session : 0;
 }
 
@@ -104,6 +139,18 @@ static void draw_body(struct world *world, struct client *client, struct fsm_com
     }
 }
 
+static void keep_arguments(struct world *world, struct fsm_command *command, bool again)
+{
+    for (size_t i = again ? world->sent_count : 0; i-- > 0;) {
+        const struct sent *sent = &world->sent[i];
+        if (sent->session == command->session_id && sent->id == command->request_id && sent->kind == command->kind) {
+            command->body = sent->body;
+            return;
+        }
+    }
+    world->sent[world->sent_count++] = (struct sent){command->session_id, command->request_id, command->kind, command->body};
+}
+
 static void draw_session_command(struct world *world, struct client *client, struct fsm_command *command)
 {
     static const enum proto_kind kinds[] = {
@@ -123,6 +170,9 @@ static void draw_session_command(struct world *world, struct client *client, str
     }
     command->ack_floor = client->last_id > 20 && draw(world, 3) == 0 ? client->last_id - 15 : 0;
     draw_body(world, client, command);
+    if (world->level >= 2) {
+        keep_arguments(world, command, again);
+    }
 }
 
 static void draw_admin_command(struct world *world, struct fsm_command *command)
@@ -141,6 +191,7 @@ static void draw_admin_command(struct world *world, struct fsm_command *command)
     command->kind = PROTO_FORCE_RELEASE;
     uint64_t token = draw(world, 2) == 0 ? 0 : judge_some_token(world->judge, draw(world, 1u << 30));
     command->body.force_release = (struct proto_force_release){draw_key(world), token, why, false};
+    command->body.force_release.opens = world->level >= 3 && draw(world, 2) == 0;
 }
 
 static void draw_command(struct world *world, unsigned at)
@@ -165,7 +216,7 @@ static const char *run_entry(struct world *world, uint32_t count)
     struct proto_buffer buffer;
     struct cluster_time time = {world->time_ms};
     proto_buffer_init(&buffer, FSM_ENTRY_BYTES_MAX);
-    fsm_entry_begin(&writer, &buffer, time);
+    fsm_entry_begin_version(&writer, &buffer, world->level, time, 0);
     for (uint32_t i = 0; i < count; i++) {
         LOCKSTEP_ASSERT(fsm_entry_add(&writer, &world->commands[i]));
     }
@@ -189,18 +240,25 @@ static const char *run_entry(struct world *world, uint32_t count)
     return bad;
 }
 
-static const char *run_seed(uint64_t seed, unsigned entries, unsigned *ret_entry)
+static const char *run_seed(uint64_t seed, unsigned level, unsigned entries, unsigned *ret_entry)
 {
     static struct world world;
     const char *bad = NULL;
     memset(&world, 0, sizeof world);
     world.random = seed;
+    world.level = level;
+    world.sent = calloc((size_t)entries * COMMANDS_MAX + 1, sizeof *world.sent);
+    LOCKSTEP_ASSERT(world.sent != NULL);
     world.fsm = fsm_create();
     world.judge = judge_create();
     fsm_effects_init(&world.effects);
     for (unsigned i = 0; i < CLIENTS; i++) {
         world.clients[i].digest[0] = (uint8_t)(i + 1);
         world.clients[i].proof = i + 1;
+    }
+    if (level >= 2) {
+        world.commands[0] = (struct fsm_command){.kind = PROTO_CLUSTER_UPGRADE, .upgrade = {.level = level, .formation_id = 1}};
+        bad = run_entry(&world, 1);
     }
     for (*ret_entry = 0; *ret_entry < entries && bad == NULL; (*ret_entry)++) {
         world.time_ms += draw(&world, 4) == 0 ? draw(&world, 1500) : draw(&world, 50);
@@ -212,9 +270,10 @@ static const char *run_seed(uint64_t seed, unsigned entries, unsigned *ret_entry
         bad = bad != NULL ? bad : run_entry(&world, count);
     }
     if (bad != NULL) {
-        (void)fprintf(stderr, "seed %" PRIu64 ", entry %u at %" PRIu64 " ms: %s\nrepeat: test_model --seed %" PRIu64 "\n",
-                      seed, *ret_entry, world.time_ms, bad, seed);
+        (void)fprintf(stderr, "seed %" PRIu64 ", entry %u at %" PRIu64 " ms: %s\nrepeat: test_model --level %u --seed %" PRIu64 "\n",
+                      seed, *ret_entry, world.time_ms, bad, level, seed);
     }
+    free(world.sent);
     fsm_effects_done(&world.effects);
     judge_free(world.judge);
     fsm_free(world.fsm);
@@ -227,6 +286,7 @@ int main(int argc, char **argv)
     uint64_t seeds = 200;
     unsigned entries = 1500;
     unsigned entry = 0;
+    unsigned level = 1;
     for (int i = 1; i + 1 < argc; i += 2) {
         uint64_t number = strtoull(argv[i + 1], NULL, 10);
         if (strcmp(argv[i], "--seed") == 0) {
@@ -236,13 +296,15 @@ int main(int argc, char **argv)
             seeds = number;
         } else if (strcmp(argv[i], "--entries") == 0) {
             entries = (unsigned)number;
+        } else if (strcmp(argv[i], "--level") == 0 && number >= FSM_LEVEL_MIN && number <= FSM_LEVEL_MAX) {
+            level = (unsigned)number;
         } else {
-            (void)fprintf(stderr, "usage: test_model [--seed N] [--seeds N] [--entries N]\n");
+            (void)fprintf(stderr, "usage: test_model [--seed N] [--seeds N] [--entries N] [--level N]\n");
             return 2;
         }
     }
     for (uint64_t seed = first; seed < first + seeds; seed++) {
-        if (run_seed(seed, entries, &entry) != NULL) {
+        if (run_seed(seed, level, entries, &entry) != NULL) {
             return 1;
         }
     }
