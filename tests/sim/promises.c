@@ -99,6 +99,9 @@ static uint64_t number_at(const uint8_t *at, const uint8_t *end)
 static void request_sent(struct sim *sim, struct oracle_sender *sender, const uint8_t *body,
                          const uint8_t *end)
 {
+    if (end - body > 2 && body[0] == 0xdc) { /* an array of 16 elements or more has a longer head */
+        body += 2;
+    }
     if (end - body < 3 || body[1] > 0x7f) { /* [kind, id, …]; the greeting begins with a string */
         return;
     }
