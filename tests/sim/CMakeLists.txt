@@ -1,7 +1,7 @@
 # Whole clusters in simulated time: sim.h says how the files share the work.
 lockstep_executable(sim
     SOURCES main.c seeds.c shrink.c world.c clock.c node.c settings.c facts.c levels.c lost.c peers.c relays.c network.c storm.c
-        clients.c clients_run.c clients_work.c oracle.c oracle_compare.c oracle_state.c oracle_tables.c
+        clients.c clients_run.c clients_options.c clients_work.c oracle.c oracle_compare.c oracle_min_hold.c oracle_state.c oracle_tables.c
         promises.c promises_reads.c
     LINK lockstep_core lockstep_replica lockstep_client lockstep_fsm lockstep_model_judge lockstep_test_support)
 

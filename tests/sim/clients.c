@@ -172,7 +172,8 @@ static void bequeath(struct client *client)
     client->heirloom.kept = false;
     for (unsigned i = 0; i < client->slots_count; i++) {
         const struct slot *slot = &client->slots[i];
-        if (slot->hold.hold != NULL && lsc_hold_is_live(client->core, slot->hold.hold) && !slot->hold.lost) {
+        if (slot->hold.hold != NULL && lsc_hold_is_live(client->core, slot->hold.hold) && !slot->hold.lost &&
+            slot->hold.further == 0) {
             client->heirloom =
                 (struct heirloom){.kept = true, .token = slot->hold.token, .fence = slot->fence};
             memcpy(client->heirloom.key, slot->key, sizeof(slot->key));

@@ -6,7 +6,8 @@
 
 enum {
     CLIENT_SLOTS_MAX = 6,
-    CLIENT_KEY_BYTES = 8,
+    CLIENT_KEY_BYTES = 16,
+    CLIENT_FURTHER_KEYS_MAX = 3,
     CLIENT_ANSWER_MARGIN_MS = 300, /* an answer may be so much later than its time, by the client's clock */
 };
 
@@ -22,6 +23,8 @@ struct slot {
     enum slot_state state;
     uint64_t next_us;
     char key[CLIENT_KEY_BYTES];
+    uint8_t also[CLIENT_FURTHER_KEYS_MAX * CLIENT_KEY_BYTES]; /* of its last acquire */
+    uint32_t also_bytes;
     bool reads; /* it only asks: it goes on where nothing can be written, at a leader that is none any more */
     bool forgets;         /* it has a lease of its own, and may let it run out */
     struct sim_hold hold; /* hold.hold NULL: none */
@@ -77,6 +80,7 @@ struct client {
     /* drawn */
     bool restless; /* its lives are short: there is always somebody who looks for a leader from nothing */
     bool queues;   /* it works beside a wait that lasts as long as it lives */
+    bool level_3;  /* it uses what came with feature level 3 */
     unsigned slots_count;
     uint64_t ttl_ms, lock_delay_ms, timeout_ms;
     uint64_t think_us, hold_us;
@@ -101,8 +105,20 @@ struct boot_time client_now(const struct client *client);
 /* Something was done to it: its due time is to be found again. */
 void client_touched(struct client *client);
 
+/* ---- clients_options.c: what came with feature level 3 ---- */
+
+/* Whether the slot's next request may need level 3. */
+bool options_may_need_level_3(const struct slot *slot);
+void options_draw_utf8_key(struct slot *slot);
+/* Perhaps add further keys, a min_hold or a note to an acquire that is complete without them. */
+void options_draw(struct slot *slot, struct proto_lock_acquire *body);
+/* Perhaps make it a force-release that opens a key. @return whether it has. */
+bool options_draw_opening(struct slot *slot, struct proto_request *request);
+
 /* ---- clients_work.c ---- */
 
+/* Into slot->key. */
+void work_draw_key(struct slot *slot);
 /* The client has a slot that holds a lock, and one that waits for it, for as long as it lives. */
 bool work_has_queue(const struct client *client);
 /* This slot is one of the two. */

@@ -12,6 +12,7 @@ enum {
     DRIFT_PPM_MOST = 100000,
     START_US_MAX = 100 * 1000,
     ADMIN_MAX = 2,
+    WITHOUT_LEVEL_3_ONE_IN = 3, /* seeds */
     QUEUES_ONE_IN = 40,
     QUEUES_PACE_US = 50,
     QUEUES_OPERATIONS = 1200, /* more than a session's window has room for */
@@ -34,6 +35,7 @@ static void client_draw(struct sim *sim, struct client *client)
     client->drift_ppm = sim_chance(random, 2) ? DRIFT_PPM_LEAST : DRIFT_PPM_MOST;
     client->back_us = simulated_random(random, START_US_MAX);
     client->restless = sim_chance(random, 5);
+    client->level_3 = sim->options.seed % WITHOUT_LEVEL_3_ONE_IN != 0 && !sim_chance(random, 3);
     client->admin_left = (unsigned)simulated_random(random, ADMIN_MAX + 1);
     for (unsigned i = 0; i < CLIENT_SLOTS_MAX; i++) {
         client->slots[i].client = client;

@@ -49,6 +49,7 @@ static void count(const struct slot *slot, const struct lsc_outcome *outcome)
     } else {
         sim->counts.operations++;
     }
+    sim->counts.unsupported += outcome->result == LOCKSTEP_UNSUPPORTED;
     sim_trace(sim, "client %u: %s %s: %s%s%s", slot->client->number,
               proto_operation_find((uint64_t)slot->kind)->name, slot->key,
               lockstep_result_name(outcome->result), outcome->detail[0] == 0 ? "" : ": ", outcome->detail);
@@ -74,6 +75,8 @@ static void ended(struct slot *slot, const struct lsc_outcome *outcome)
         .session = outcome->hold != NULL ? lsc_hold_session_id(outcome->hold) : lsc_session_id(client->core),
         .floor = slot->floor,
         .key = slot->key,
+        .also = {slot->also, slot->also_bytes},
+        .further = slot->hold.further,
         .asked_session = slot->asked_session,
         .token = slot->asked_token,
         .fence = slot->asked_fence,
@@ -127,6 +130,7 @@ static void on_acquired(void *user, const struct lsc_outcome *outcome)
         slot->hold = (struct sim_hold){.sim = client->sim,
                                        .client = client->number,
                                        .token = lsc_hold_token(outcome->hold),
+                                       .further = (unsigned)lsc_hold_keys_count(outcome->hold) - 1,
                                        .core = client->core,
                                        .hold = outcome->hold};
         promise_hold_begin(client->sim, &slot->hold, client_now(client));
@@ -160,10 +164,12 @@ static void under_way(struct slot *slot, struct lsc_call *call)
     }
 }
 
-static void draw_key(struct slot *slot)
+void work_draw_key(struct slot *slot)
 {
     uint64_t kind = below(slot, 16);
-    if (kind < 5) {
+    if (kind == 5 && options_may_need_level_3(slot)) {
+        options_draw_utf8_key(slot);
+    } else if (kind < 5) {
         (void)snprintf(slot->key, sizeof(slot->key), "s%u",
                        (unsigned)below(slot, 1 + below(slot, SHARED_KEYS)));
     } else if (kind < 15) {
@@ -193,6 +199,7 @@ static void acquire_with(struct slot *slot, const struct proto_lock_acquire *bod
     struct client *client = slot->client;
     begin(slot, PROTO_LOCK_ACQUIRE);
     slot->hold = (struct sim_hold){0};
+    slot->also_bytes = body->also.size;
     slot->due = body->wait_ms == PROTO_WAIT_FOREVER ? BOOT_NEVER : boot_after(slot->due, body->wait_ms);
     if (!client->sim->clients->calm && (body->wait_ms == PROTO_WAIT_FOREVER || below(slot, 20) == 0)) {
         slot->cancel_us = client->sim->now_us + 1 + below(slot, PATIENCE_US_MAX);
@@ -205,7 +212,7 @@ static void acquire_with(struct slot *slot, const struct proto_lock_acquire *bod
 static void acquire(struct slot *slot)
 {
     struct proto_lock_acquire body = {0};
-    draw_key(slot);
+    work_draw_key(slot);
     body.key = bytes_of(slot->key);
     body.wait_ms = draw_wait(slot);
     body.reentrant = below(slot, 5) == 0;
@@ -223,6 +230,7 @@ static void acquire(struct slot *slot)
         body.has_value = true;
         body.value = bytes_of("at first");
     }
+    options_draw(slot, &body);
     acquire_with(slot, &body);
 }
 
@@ -246,7 +254,7 @@ static void ask_something(struct slot *slot)
     const struct sim_oracle *oracle = slot->client->sim->oracle;
     struct proto_request request = {.kind = PROTO_LOCK_GET, .stale = below(slot, 3) == 0};
     if (slot->hold.hold == NULL) {
-        draw_key(slot);
+        work_draw_key(slot);
     }
     uint64_t what = below(slot, 8);
     if (what < 4) {
@@ -274,7 +282,7 @@ static void administer(struct slot *slot)
     struct client *client = slot->client;
     const struct sim_oracle *oracle = client->sim->oracle;
     struct proto_request request = {.kind = PROTO_FORCE_RELEASE};
-    draw_key(slot);
+    work_draw_key(slot);
     client->admin_left--;
     if (below(slot, 3) == 0 && oracle->sessions_top > 0) {
         request.kind = PROTO_SESSION_KILL;
@@ -331,9 +339,12 @@ static void queue(struct slot *slot)
 static void work_idle(struct slot *slot)
 {
     uint64_t what = slot->reads ? 80 : below(slot, 100);
+    struct proto_request opening;
     slot->key[0] = 0;
     if (slot < &slot->client->slots[2] && work_has_queue(slot->client)) {
         queue(slot);
+    } else if (what == 0 && options_draw_opening(slot, &opening)) {
+        ask(slot, &opening);
     } else if (what < 76) {
         acquire(slot);
     } else if (what < 94) {

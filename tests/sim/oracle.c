@@ -95,7 +95,7 @@ static struct oracle_node *node_of(struct sim *sim, const struct sim_node *node)
 
 /* ---- entries ---- */
 
-static uint64_t hash_of(const uint8_t *data, size_t size)
+uint64_t oracle_hash(const uint8_t *data, size_t size)
 {
     uint64_t hash = 0xcbf29ce484222325ULL ^ size;
     size_t at = 0;
@@ -148,7 +148,7 @@ void oracle_applied(struct sim *sim, struct sim_node *node, uint64_t index, uint
 {
     struct sim_oracle *oracle = sim->oracle;
     struct oracle_node *here = node_of(sim, node);
-    uint64_t hash = hash_of(data, size);
+    uint64_t hash = oracle_hash(data, size);
     if (node->unmounted || oracle_lies(sim, "memory-applies")) {
         sim_violation(sim, "memory", "node %u applied %llu, and its directory is not there", node->place + 1,
                       (ull)index);

@@ -10,13 +10,14 @@
 #ifndef LOCKSTEP_TESTS_SIM_ORACLE_H
 #define LOCKSTEP_TESTS_SIM_ORACLE_H
 
+#include "protocol/keys.h"
 #include "raft_fsm/fsm.h"
 #include "tests/model/judge.h"
 #include "tests/sim/sim.h"
 
 enum {
     ORACLE_RATE_PPM_MAX = 25000, /* how much faster than true time a clock may go: storm.c and node.c */
-    ORACLE_KEYS_MAX = 64,        /* different keys in a run */
+    ORACLE_KEYS_MAX = 96,        /* different keys in a run */
     ORACLE_KEY_BYTES_MAX = 16,
     ORACLE_NUMBERS_MAX = 1 << 22,  /* indexes, tokens, sessions of a run */
     ORACLE_SENT_PLACES = 1024,     /* requests of a session whose time of sending is known; by id */
@@ -47,6 +48,7 @@ struct oracle_session {
     uint64_t ttl_ms;
     uint64_t renewed_us; /* when the request that renewed it last was sent; 0: not known */
     struct oracle_sender *sender;
+    uint8_t digest[PROTO_DIGEST_BYTES]; /* of its client's secret */
 };
 
 struct sim_hold;
@@ -57,20 +59,24 @@ struct oracle_token {
     uint64_t previous;                   /* the token before on this key */
     uint64_t own_until_ms;               /* its own lease in cluster time; UINT64_MAX: none */
     uint64_t own_ttl_ms, own_us;         /* by a request that was sent at own_us; 0: not known */
+    uint64_t first;                      /* the first token of its request, which may have several keys */
+    uint64_t note;                       /* oracle_hash() of it */
     uint32_t live_after;                 /* live tokens of the key right after its grant */
     uint32_t permits;
     uint8_t key, mode, end_reason;
     bool lost_told;         /* an effect says that it was lost, and end_reason why */
     bool released;          /* a release of its last hold was answered well */
+    bool joined;            /* a reentrant acquire has entered it */
     bool seen;              /* by the comparison that is under way */
     struct sim_hold *holds; /* what clients hold of it */
 };
 
 struct oracle_wait {
     bool used;
-    uint64_t session, request, number, ttl_ms;
+    uint64_t session, request, number, ttl_ms, min_hold_ms, note;
     uint32_t permits;
-    uint8_t key, mode;
+    uint8_t keys[PROTO_KEYS_MAX];
+    uint8_t keys_count, mode;
 };
 
 /* What became of a request of a session. */
@@ -89,6 +95,12 @@ struct oracle_key {
     uint32_t live_count;
     uint64_t granted_wait; /* the greatest number of a wait that this entry granted */
     bool touched;
+    struct {
+        uint64_t ms, until_ms; /* 0: the last grant had none */
+        uint64_t sent_us;      /* of its request; 0: not known */
+        bool opened;           /* an administrator may have ended it */
+    } min_hold;
+    uint64_t opened_index; /* the last entry in which an administrator opened the key */
     /* live tokens, waits: in order of grant and arrival */
     uint64_t *live;
     uint32_t live_capacity;
@@ -149,6 +161,8 @@ struct sim_oracle {
 /* Is it time for this lie? True once. */
 bool oracle_lies(struct sim *sim, const char *plant);
 
+uint64_t oracle_hash(const uint8_t *data, size_t size);
+
 /* A table with a place for `number`; new ones are zero. */
 void *oracle_table_grow(void *table, size_t *capacity, uint64_t number, size_t size);
 
@@ -177,6 +191,18 @@ void oracle_entry(struct sim *sim, uint64_t index, const void *data, size_t size
 /* A token is gone from the state: why? */
 void oracle_token_ended(struct sim *sim, uint64_t index, uint64_t number);
 
+/* The fastest clock can not have shown so much since then. */
+bool oracle_too_early(const struct sim *sim, uint64_t since_us, uint64_t ms);
+
+/* ---- oracle_min_hold.c ---- */
+
+/* Before the effects of an entry are read: note which keys it has opened. */
+void oracle_note_opened(struct sim *sim, uint64_t index);
+/* The key is granted: the min_hold before must be over, and that of `wish` begins. */
+void oracle_min_hold_granted(struct sim *sim, uint64_t index, struct oracle_key *key, const struct oracle_wait *wish);
+/* Whether this wait may pass the queue, because its client is back for a key that was in a min_hold. */
+bool oracle_returns(struct sim_oracle *oracle, const struct oracle_wait *wait);
+
 /* ---- oracle_compare.c ---- */
 
 void oracle_compare(struct sim *sim, uint64_t index);
@@ -190,6 +216,7 @@ struct sim_hold {
     struct sim *sim;
     unsigned client;
     uint64_t token;
+    unsigned further; /* keys; their tokens follow */
     const struct lsc_core *core;
     struct lsc_hold *hold;
     bool registered;
@@ -220,6 +247,8 @@ struct promise_answer {
     uint64_t session; /* the client's */
     uint64_t floor;   /* what was acknowledged when it was asked */
     const char *key;
+    struct proto_bytes also; /* of acquire */
+    unsigned further;        /* of release: how many tokens follow `token` */
     uint64_t asked_session; /* of session.get, session.kill */
     uint64_t token;         /* of release, extend, set_value */
     uint64_t fence;         /* of fence.check */

@@ -3,6 +3,8 @@
  *
  *   rule mutual-exclusion  who holds a key at a time fits together: one if exclusive, one mode, permits within the limit
  *   rule exactly-once      nobody holds what nobody was told of
+ *   rule several-keys      each token of a request is held on the key that its place in the request names
+ *   rule note              a holder has the note of its acquire
  *   rule fifo              a wait is granted before those that arrived after it, and the queue stays in its order
  *   rule waiter            a wait leaves the queue only with an answer
  *   rule session-end       nothing of an ended session is held or waits
@@ -34,6 +36,15 @@ static void check_holders(struct sim *sim, struct oracle_key *key, const struct 
             sim_violation(sim, "exactly-once",
                           "token %llu of %.*s is held by session %llu, and nobody was told",
                           (ull)holder->token, (int)key->bytes, key->name, (ull)holder->session_id);
+        }
+        if (&oracle->keys[token->key] != key || (token->first != token->number && oracle_lies(sim, "several-keys-order"))) {
+            sim_violation(sim, "several-keys", "token %llu is held on %.*s, and belongs to another key",
+                          (ull)holder->token, (int)key->bytes, key->name);
+        }
+        uint32_t note_bytes = holder->note.size - (holder->note.size > 0 && oracle_lies(sim, "note-cut"));
+        if (oracle_hash(holder->note.data, note_bytes) != token->note) {
+            sim_violation(sim, "note", "token %llu of %.*s has another note than its acquire", (ull)holder->token,
+                          (int)key->bytes, key->name);
         }
         token->seen = true;
         const struct oracle_session *session = oracle_session(oracle, holder->session_id);

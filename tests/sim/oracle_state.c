@@ -7,6 +7,8 @@
  *   rule waiter        who stops waiting has waited
  *   rule lease         a session or a grant of its own lease ends when it was given up, taken away, or when its time has
  *                      passed by the fastest clock there is since its last renewal was sent; never without a cause */
+#include <string.h>
+
 #include "common/assert.h"
 #include "tests/sim/oracle.h"
 
@@ -14,22 +16,21 @@ typedef unsigned long long ull;
 
 enum { MILLION = 1000000 };
 
-/* The fastest clock can not have shown so much since then. */
-static bool too_early(const struct sim *sim, uint64_t since_us, uint64_t ttl_ms)
+bool oracle_too_early(const struct sim *sim, uint64_t since_us, uint64_t ms)
 {
     uint64_t passed_us = sim->now_us - since_us;
     uint64_t most_us = passed_us + passed_us * ORACLE_RATE_PPM_MAX / MILLION;
-    return most_us + ORACLE_ROUNDING_US + sim->oracle->served_count * 1000 < ttl_ms * 1000;
+    return most_us + ORACLE_ROUNDING_US + sim->oracle->served_count * 1000 < ms * 1000;
 }
 
 /* ---- tokens ---- */
 
-static void token_new(struct sim *sim, uint64_t index, const struct oracle_wait *wish,
-                      const struct proto_reply *reply)
+static void token_new(struct sim *sim, uint64_t index, const struct oracle_wait *wish, unsigned part,
+                      const struct proto_grant_reply *grant)
 {
     struct sim_oracle *oracle = sim->oracle;
-    const struct proto_grant_reply *grant = &reply->body.grant;
-    struct oracle_key *key = &oracle->keys[wish->key];
+    struct oracle_key *key = &oracle->keys[wish->keys[part]];
+    oracle_min_hold_granted(sim, index, key, wish);
     uint64_t fence = grant->fence - (oracle_lies(sim, "fence-order-fence") ? 1 : 0);
     uint64_t top = oracle->tokens_top + (oracle_lies(sim, "fence-order-token") ? 100 : 0);
     if (grant->token <= top) {
@@ -57,17 +58,21 @@ static void token_new(struct sim *sim, uint64_t index, const struct oracle_wait 
         .own_ttl_ms = wish->ttl_ms,
         .own_us = oracle_sent_us(oracle, wish->session, wish->request),
         .permits = wish->permits,
-        .key = wish->key,
+        .first = grant->token - part,
+        .note = wish->note,
+        .key = wish->keys[part],
         .mode = wish->mode,
     };
     key->last_token = grant->token;
     key->touched = true;
     sim->counts.grants++;
+    sim->counts.notes += wish->note != oracle_hash(NULL, 0);
+    sim->counts.utf8_grants += !proto_key_is_plain((struct proto_bytes){(const uint8_t *)key->name, key->bytes});
     sim_trace(sim, "token %llu of %.*s is granted to session %llu, request %llu", (ull)grant->token,
               (int)key->bytes, key->name, (ull)wish->session, (ull)wish->request);
 }
 
-/* An acquire was answered well: a new token, or one that its session has. */
+/* An acquire was answered well: a new token for each key, one after the other, or one that its session has. */
 static void granted(struct sim *sim, uint64_t index, const struct oracle_wait *wish,
                     const struct proto_reply *reply)
 {
@@ -75,16 +80,22 @@ static void granted(struct sim *sim, uint64_t index, const struct oracle_wait *w
     const struct proto_grant_reply *grant = &reply->body.grant;
     uint32_t holds = oracle_lies(sim, "exactly-once-joined") ? 2 : grant->holds;
     if (holds <= 1) {
-        token_new(sim, index, wish, reply);
+        struct proto_grant_reply each = *grant;
+        for (unsigned part = 0; part < wish->keys_count; part++) {
+            token_new(sim, index, wish, part, &each);
+            each.fence = ++each.token;
+        }
+        sim->counts.several += wish->keys_count > 1;
         return;
     }
     struct oracle_token *token = oracle_token(oracle, grant->token);
-    if (token == NULL || token->session != wish->session || token->key != wish->key ||
+    if (token == NULL || token->session != wish->session || token->key != wish->keys[0] ||
         token->ended_index != 0) {
         sim_violation(sim, "exactly-once",
                       "request %llu of session %llu entered token %llu, which is not its own",
                       (ull)wish->request, (ull)wish->session, (ull)grant->token);
     }
+    token->joined = true;
     if (wish->ttl_ms != 0 && token->own_until_ms != UINT64_MAX &&
         oracle->time_ms + wish->ttl_ms > token->own_until_ms) {
         token->own_until_ms = oracle->time_ms + wish->ttl_ms;
@@ -126,7 +137,7 @@ void oracle_token_ended(struct sim *sim, uint64_t index, uint64_t number)
     }
     if (token->lost_told && token->end_reason == PROTO_END_EXPIRED) {
         uint64_t ttl_ms = token->own_ttl_ms + (oracle_lies(sim, "lease-own") ? 1000000 : 0);
-        if (token->own_us != 0 && too_early(sim, token->own_us, ttl_ms)) {
+        if (token->own_us != 0 && oracle_too_early(sim, token->own_us, ttl_ms)) {
             sim_violation(sim, "lease", "token %llu expired %llu us after its lease of %llu ms was asked for",
                           (ull)number, (ull)(sim->now_us - token->own_us), (ull)ttl_ms);
         }
@@ -144,16 +155,18 @@ void oracle_token_ended(struct sim *sim, uint64_t index, uint64_t number)
 static void wait_new(struct sim *sim, const struct oracle_wait *wish)
 {
     struct sim_oracle *oracle = sim->oracle;
-    struct oracle_key *key = &oracle->keys[wish->key];
     uint64_t number = ++oracle->waits_top;
     oracle->waits = oracle_table_grow(oracle->waits, &oracle->waits_capacity, number, sizeof(*oracle->waits));
     oracle->waits[number] = *wish;
     oracle->waits[number].number = number;
     oracle->waits_live++;
-    oracle_numbers_add(&key->queue, &key->queue_count, &key->queue_capacity, number);
     sim->counts.waits++;
-    sim_trace(sim, "request %llu of session %llu waits for %.*s", (ull)wish->request, (ull)wish->session,
-              (int)key->bytes, key->name);
+    for (unsigned i = 0; i < wish->keys_count; i++) {
+        struct oracle_key *key = &oracle->keys[wish->keys[i]];
+        oracle_numbers_add(&key->queue, &key->queue_count, &key->queue_capacity, number);
+        sim_trace(sim, "request %llu of session %llu waits for %.*s", (ull)wish->request, (ull)wish->session,
+                  (int)key->bytes, key->name);
+    }
 }
 
 static struct oracle_wait *wait_find(struct sim_oracle *oracle, uint64_t session, uint64_t request)
@@ -212,15 +225,23 @@ static bool executed(struct sim *sim, uint64_t index, uint64_t session, uint64_t
 static struct oracle_wait wish_of(struct sim_oracle *oracle, const struct fsm_command *command)
 {
     const struct proto_lock_acquire *body = &command->body.lock_acquire;
-    return (struct oracle_wait){
+    struct proto_keys keys;
+    proto_acquire_keys(body, &keys);
+    struct oracle_wait wish = {
         .used = true,
         .session = command->session_id,
         .request = command->request_id,
         .ttl_ms = body->ttl_ms,
         .permits = body->permits,
-        .key = (uint8_t)oracle_key(oracle, body->key),
+        .min_hold_ms = body->min_hold_ms,
+        .note = oracle_hash(body->note.data, body->note.size),
+        .keys_count = (uint8_t)keys.count,
         .mode = (uint8_t)body->mode,
     };
+    for (uint32_t i = 0; i < keys.count; i++) {
+        wish.keys[i] = (uint8_t)oracle_key(oracle, keys.list[i]);
+    }
+    return wish;
 }
 
 /* ---- sessions ---- */
@@ -238,6 +259,7 @@ static void session_opened(struct sim *sim, uint64_t index, const struct fsm_com
         oracle->sessions_alive++;
         session = &oracle->sessions[id];
         session->opened_index = index;
+        memcpy(session->digest, command->digest, sizeof(session->digest));
         sim_trace(sim, "session %llu is opened", (ull)id);
     }
     session->ttl_ms = command->body.session_open.ttl_ms;
@@ -275,7 +297,7 @@ static void session_ended(struct sim *sim, uint64_t index, const struct proto_ev
         return;
     }
     uint64_t ttl_ms = session->ttl_ms + (oracle_lies(sim, "lease-session") ? 1000000 : 0);
-    if (too_early(sim, session->renewed_us, ttl_ms)) {
+    if (oracle_too_early(sim, session->renewed_us, ttl_ms)) {
         sim_violation(sim, "lease", "session %llu expired %llu us after its renewal of %llu ms was sent",
                       (ull)event->session_id, (ull)(sim->now_us - session->renewed_us), (ull)ttl_ms);
     }
@@ -343,21 +365,25 @@ static void on_wait_ended(struct sim *sim, uint64_t index, const struct fsm_effe
         sim_violation(sim, "waiter", "request %llu of session %llu stopped waiting, and did not wait",
                       (ull)effect->request_id, (ull)effect->session_id);
     }
-    struct oracle_key *key = &oracle->keys[wait->key];
     struct oracle_request *request = oracle_request(oracle, wait->session, wait->request);
     bool good = effect->reply.status == PROTO_STATUS_OK;
-    key->touched = true;
     request->index = index;
     request->status = (uint16_t)effect->reply.status;
     request->token = good ? effect->reply.body.grant.token : 0;
     wait->used = false;
     oracle->waits_live--;
-    oracle_numbers_remove(key->queue, &key->queue_count, wait->number);
+    bool in_turn = good && !oracle_returns(oracle, wait);
+    for (unsigned i = 0; i < wait->keys_count; i++) {
+        struct oracle_key *key = &oracle->keys[wait->keys[i]];
+        key->touched = true;
+        oracle_numbers_remove(key->queue, &key->queue_count, wait->number);
+        key->granted_wait = in_turn && wait->number > key->granted_wait ? wait->number : key->granted_wait;
+    }
     struct oracle_wait was = *wait;
     sim_trace(sim, "request %llu of session %llu waits no more: %s", (ull)was.request, (ull)was.session,
               proto_status_name(request->status));
     if (good) {
-        key->granted_wait = was.number > key->granted_wait ? was.number : key->granted_wait;
+        sim->counts.several_waited += was.keys_count > 1;
         granted(sim, index, &was, &effect->reply);
     }
 }
@@ -416,6 +442,7 @@ static void judge_it(struct sim *sim, uint64_t index, struct cluster_time time, 
         sim_violation(sim, "judge", "entry %llu: %s", (ull)index, bad);
     }
     fsm_check_invariants(oracle->fsm);
+    oracle_note_opened(sim, index);
     on_effects(sim, index, count);
 }
 

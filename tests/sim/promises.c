@@ -6,6 +6,8 @@
  *   rule acknowledged      an answer that a client got is that of a request which is committed and applied at that moment
  *   rule fence-order       the fence that a client is told is its grant's
  *   rule exactly-once      the answer of a request goes to one call; who releases twice is told so
+ *   rule several-keys      a client's lock has all keys of its request, each with its own token; it is certain only while all
+ *                          are live, and its release ends all
  *   rule reads             promises_reads.c */
 #include "tests/sim/oracle.h"
 
@@ -59,6 +61,13 @@ const struct sim_plant sim_plants[] = {
     {"exactly-once-ghost", "exactly-once"},
     {"exactly-once-answer", "exactly-once"},
     {"exactly-once-release", "exactly-once"},
+    {"several-keys-order", "several-keys"},
+    {"several-keys-told", "several-keys"},
+    {"several-keys-release", "several-keys"},
+    {"min-hold-cluster-time", "min-hold"},
+    {"min-hold-true-time", "min-hold"},
+    {"note-cut", "note"},
+    {"note-read", "note"},
     {"reads-past", "reads"},
     {"reads-holder", "reads"},
     {"reads-free", "reads"},
@@ -164,13 +173,13 @@ static bool was_taken_away(const struct oracle_token *token)
     return token->end_reason == PROTO_END_FORCED || token->end_reason == PROTO_END_KILLED;
 }
 
-static void check_certain(struct sim *sim, const struct sim_hold *hold, uint64_t remaining_ms)
+static void check_certain(struct sim *sim, const struct sim_hold *hold, uint64_t number, uint64_t remaining_ms)
 {
-    const struct oracle_token *token = oracle_token(sim->oracle, hold->token);
+    const struct oracle_token *token = oracle_token(sim->oracle, number);
     bool lie = token != NULL && !hold->lost && oracle_lies(sim, "mutual-exclusion-certain");
     if (token == NULL || lie || (token->ended_index != 0 && !was_taken_away(token))) {
         sim_violation(sim, "mutual-exclusion", "client %u is certain of token %llu for %llu ms, which %s",
-                      hold->client, (ull)hold->token, (ull)remaining_ms,
+                      hold->client, (ull)number, (ull)remaining_ms,
                       token == NULL ? "never was" : "has ended");
     }
 }
@@ -209,7 +218,9 @@ void promise_hold_look(struct sim *sim, struct sim_hold *hold, struct boot_time 
     uint64_t remaining_ms = lsc_hold_remaining_ms(hold->core, now, hold->hold);
     if (remaining_ms > 0) {
         sim->counts.certain_looks++;
-        check_certain(sim, hold, remaining_ms);
+        for (unsigned part = 0; part <= hold->further; part++) {
+            check_certain(sim, hold, hold->token + part, remaining_ms);
+        }
     }
     bool missing =
         hold->was_certain && !hold->lost && remaining_ms > 0 && oracle_lies(sim, "lost-callback-missing");
@@ -227,6 +238,9 @@ static void check_end_told(struct sim *sim, const struct sim_hold *hold, enum lo
     const struct oracle_token *token = oracle_token(sim->oracle, hold->token);
     const struct oracle_session *session = oracle_session(sim->oracle, token->session);
     bool lives = token->ended_index == 0 && session->ended_index == 0;
+    for (unsigned part = 1; part <= hold->further; part++) {
+        lives = lives && oracle_token(sim->oracle, hold->token + part)->ended_index == 0;
+    }
     if (reason != LOCKSTEP_LOST_UNCERTAIN && (lives || oracle_lies(sim, "lost-callback-groundless"))) {
         sim_violation(sim, "lost-callback", "client %u is told that token %llu has ended, and it has not",
                       hold->client, (ull)hold->token);
@@ -264,6 +278,11 @@ void promise_token_ended(struct sim *sim, uint64_t number)
     const struct oracle_token *token = oracle_token(sim->oracle, number);
     for (struct sim_hold *hold = token->holds; hold != NULL; hold = hold->next) {
         promise_hold_look(sim, hold, client_boot_time(sim, hold->client), false);
+    }
+    if (token->first != number) { /* a lock of several keys is registered with its first token */
+        for (struct sim_hold *hold = oracle_token(sim->oracle, token->first)->holds; hold != NULL; hold = hold->next) {
+            promise_hold_look(sim, hold, client_boot_time(sim, hold->client), false);
+        }
     }
 }
 
@@ -306,6 +325,28 @@ static void check_fence(struct sim *sim, const struct promise_answer *answer)
     }
 }
 
+static void check_parts(struct sim *sim, const struct promise_answer *answer)
+{
+    const struct lsc_hold *hold = answer->outcome->hold;
+    struct proto_keys keys;
+    proto_acquire_keys(&(struct proto_lock_acquire){.key = proto_text(answer->key), .also = answer->also}, &keys);
+    if (lsc_hold_keys_count(hold) != keys.count) {
+        sim_violation(sim, "several-keys", "client %u asked for %u keys and has %zu", answer->client, keys.count,
+                      lsc_hold_keys_count(hold));
+    }
+    for (uint32_t i = 0; i < keys.count; i++) {
+        const struct lsc_hold *part = lsc_hold_part(hold, i);
+        const struct oracle_token *token = oracle_token(sim->oracle, lsc_hold_token(part));
+        unsigned key = oracle_key_find(sim->oracle, keys.list[i]);
+        if (token == NULL || token->number != lsc_hold_token(hold) + i || token->fence != lsc_hold_fence(part) ||
+            token->key != key || oracle_key_find(sim->oracle, proto_text(lsc_hold_key(part))) != key ||
+            (i > 0 && oracle_lies(sim, "several-keys-told"))) {
+            sim_violation(sim, "several-keys", "client %u has token %llu and fence %llu for %s, which is not its grant",
+                          answer->client, (ull)lsc_hold_token(part), (ull)lsc_hold_fence(part), lsc_hold_key(part));
+        }
+    }
+}
+
 static void check_request(struct sim *sim, const struct promise_answer *answer)
 {
     struct sim_oracle *oracle = sim->oracle;
@@ -340,6 +381,9 @@ static void check_request(struct sim *sim, const struct promise_answer *answer)
         (answer->kind == PROTO_LOCK_ACQUIRE || answer->kind == PROTO_LOCK_EXTEND)) {
         check_fence(sim, answer);
     }
+    if (answer->kind == PROTO_LOCK_ACQUIRE && answer->outcome->hold != NULL) {
+        check_parts(sim, answer);
+    }
 }
 
 static void check_release(struct sim *sim, const struct promise_answer *answer)
@@ -350,6 +394,13 @@ static void check_release(struct sim *sim, const struct promise_answer *answer)
     if (whole && (live || oracle_lies(sim, "acknowledged-release"))) {
         sim_violation(sim, "acknowledged", "client %u was told that token %llu is released, and it is not",
                       answer->client, (ull)answer->token);
+    }
+    for (unsigned part = 0; part <= answer->further && answer->further > 0; part++) {
+        token = oracle_token(sim->oracle, answer->token + part);
+        if ((token->ended_index == 0 && !token->joined) || oracle_lies(sim, "several-keys-release")) {
+            sim_violation(sim, "several-keys", "client %u was told that its lock is released, and token %llu is not",
+                          answer->client, (ull)token->number);
+        }
     }
 }
 

@@ -70,6 +70,13 @@ static void check_get(struct sim *sim, const struct promise_answer *answer, uint
             sim_violation(sim, "reads", "client %u saw token %llu on %s at %llu, where it did not live",
                           answer->client, (ull)token, answer->key, (ull)index);
         }
+        const struct proto_bytes *note = &lock->holders[i].note;
+        uint32_t bytes = note->size - (note->size > 0 && oracle_lies(sim, "note-read"));
+        /* Only protocol 3 carries the age, and the note. */
+        if (lock->holders[i].held.known && oracle_hash(note->data, bytes) != oracle_token(sim->oracle, token)->note) {
+            sim_violation(sim, "note", "client %u saw token %llu with another note than its acquire", answer->client,
+                          (ull)token);
+        }
     }
 }
 
@@ -101,17 +108,19 @@ static void check_session(struct sim *sim, const struct promise_answer *answer, 
     }
 }
 
-/* A whole list: the keys that are held, each once. */
+/* A whole list: the keys that are held, each once. Before protocol 3, which carries the ages, it has only plain keys. */
 static void check_list(struct sim *sim, const struct promise_answer *answer, uint64_t index)
 {
     struct sim_oracle *oracle = sim->oracle;
     const struct proto_lock_list_reply *list = &answer->outcome->reply->body.lock_list;
     unsigned held_shown = 0;
     unsigned held = 0;
+    bool has_all = false;
     struct past past;
     for (uint32_t i = 0; i < list->count; i++) {
         const struct proto_lock_row *row = &list->rows[i];
         past_of(oracle, oracle_key_find(oracle, row->key), index, &past);
+        has_all = has_all || row->held.known;
         held_shown += row->holders_count > 0;
         if (row->holders_count != past.count ||
             (past.count > 0 && oracle_token(oracle, past.tokens[0])->fence != row->fence)) {
@@ -122,7 +131,8 @@ static void check_list(struct sim *sim, const struct promise_answer *answer, uin
     }
     for (unsigned i = 0; i < oracle->keys_count && !list->more; i++) {
         past_of(oracle, i, index, &past);
-        held += past.count > 0;
+        struct proto_bytes name = {(const uint8_t *)oracle->keys[i].name, oracle->keys[i].bytes};
+        held += past.count > 0 && (has_all || proto_key_is_plain(name));
     }
     held += oracle_lies(sim, "reads-list");
     if (!list->more && held != held_shown) {

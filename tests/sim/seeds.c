@@ -61,6 +61,11 @@ void command_print_counts(const struct sim_counts *counts)
                  counts->entries, counts->applies, counts->elections, counts->restarts,
                  counts->snapshots_taken, counts->snapshots_installed, counts->certain_looks,
                  counts->virtual_ms / 1000, (unsigned)(counts->virtual_ms % 1000));
+    (void)printf("level 3: locks of several keys %" PRIu64 " (%" PRIu64 " waited), min_holds %" PRIu64
+                 ", keys opened %" PRIu64 ", notes %" PRIu64 ", grants of UTF-8 keys %" PRIu64
+                 ", unsupported %" PRIu64 "\n",
+                 counts->several, counts->several_waited, counts->min_holds, counts->opened, counts->notes,
+                 counts->utf8_grants, counts->unsupported);
     (void)printf("faults:");
     for (unsigned i = 0; i < SIM_FAULT_KINDS_COUNT; i++) {
         (void)printf(" %s %" PRIu64, words[i], counts->faults[i]);

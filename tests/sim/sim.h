@@ -99,6 +99,8 @@ struct sim_counts {
     uint64_t operations; /* of clients, ended with a known result */
     uint64_t unknown;    /* ended without */
     uint64_t grants, losses, expiries, waits, reads;
+    uint64_t several, several_waited; /* requests for several keys that were granted; from the queues */
+    uint64_t min_holds, opened, notes, utf8_grants, unsupported;
     uint64_t entries; /* first applied anywhere */
     uint64_t applies; /* on any node */
     uint64_t snapshots_taken, snapshots_installed, restarts, elections;
