@@ -193,6 +193,24 @@ static void id_end(struct lsc_core *core, const struct lsc_call *call)
     }
 }
 
+static bool is_sibling(const struct lsc_call *call, const struct lsc_call *part)
+{
+    return call->is_part && part->is_part && call->request.kind == part->request.kind && call->user == part->user;
+}
+
+/* A release of several keys stays the last one until each part has ended. @return NULL if none is left. */
+static struct lsc_call *next_sibling(const struct lsc_core *core, const struct lsc_call *part)
+{
+    for (unsigned place = 0; part->is_part && place < CALL_PLACES; place++) {
+        for (struct lsc_call *call = core->lists[place].first; call != NULL; call = call->next) {
+            if (is_sibling(call, part)) {
+                return call;
+            }
+        }
+    }
+    return NULL;
+}
+
 void lsc_call_end(struct lsc_core *core, struct lsc_call *call, const struct lsc_outcome *outcome)
 {
     lsc_call_tell(core, call, outcome);
@@ -207,7 +225,7 @@ void lsc_call_end(struct lsc_core *core, struct lsc_call *call, const struct lsc
         *call->slot = NULL;
     }
     core->session.paired = core->session.paired == call ? NULL : core->session.paired;
-    core->session.last_release = core->session.last_release == call ? NULL : core->session.last_release;
+    core->session.last_release = core->session.last_release == call ? next_sibling(core, call) : core->session.last_release;
     if (call->grant != NULL) {
         call->grant->extends_pending -= call->counted;
         call->grant->given_up -= call->given_up;
@@ -294,7 +312,18 @@ void lsc_call_unpair(struct lsc_core *core)
 static bool is_last_release(const struct lsc_core *core, const struct lsc_call *call)
 {
     const struct lsc_call *last = core->session.last_release;
-    return call == last || (last != NULL && call->is_part && call->done != NULL && call->user == last->user);
+    return call == last || (last != NULL && is_sibling(call, last));
+}
+
+unsigned lsc_calls_last_releases(const struct lsc_core *core, const struct lsc_grant *grant)
+{
+    unsigned count = 0;
+    for (unsigned place = 0; place < CALL_PLACES; place++) {
+        for (const struct lsc_call *call = core->lists[place].first; call != NULL; call = call->next) {
+            count += is_last_release(core, call) && (grant == NULL || call->grant == grant);
+        }
+    }
+    return count;
 }
 
 /* An earlier copy of it may have succeeded, together with the close that has ended the session. */

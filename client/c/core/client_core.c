@@ -378,13 +378,15 @@ void lsc_core_await_release(struct lsc_core *core)
 static bool lets_session_expire(const struct lsc_core *core)
 {
     const struct session *session = &core->session;
-    const struct lsc_call *release = session->last_release;
-    unsigned harmless = (release != NULL ? 1U : 0U) + (session->renewal != NULL ? 1U : 0U);
-    if (!session->awaits_release || !session->stray_pair || core->session_calls > harmless) {
+    if (!session->awaits_release || !session->stray_pair) {
+        return false;
+    }
+    unsigned harmless = lsc_calls_last_releases(core, NULL) + (session->renewal != NULL ? 1U : 0U);
+    if (core->session_calls > harmless) {
         return false;
     }
     for (const struct lsc_grant *grant = core->grants; grant != NULL; grant = grant->next) {
-        bool is_released = release != NULL && release->grant == grant && grant->owed == 0;
+        bool is_released = grant->state != GRANT_ENDED && grant->owed == 0 && lsc_calls_last_releases(core, grant) > 0;
         for (const struct lsc_hold *hold = grant->first_hold; hold != NULL; hold = hold->next) {
             is_released = is_released && hold->released;
         }

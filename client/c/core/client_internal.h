@@ -423,6 +423,8 @@ void lsc_calls_fail_unsent(struct lsc_core *core, int result, const char *detail
 /* End every call of the session. */
 void lsc_calls_fail_session(struct lsc_core *core, int result, const char *detail);
 void lsc_calls_fail_all(struct lsc_core *core, int result);
+/* How many calls of the last release are under way, for this grant unless it is NULL. */
+unsigned lsc_calls_last_releases(const struct lsc_core *core, const struct lsc_grant *grant);
 uint64_t lsc_calls_floor(const struct lsc_core *core);
 /* How many places of its window the session takes, as far as this client knows. */
 uint64_t lsc_window_used(struct lsc_core *core);

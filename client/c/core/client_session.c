@@ -411,7 +411,7 @@ void lsc_session_closed(struct lsc_core *core, int result)
 {
     core->session.state = SESSION_NONE;
     core->session.close_result = result;
-    if (core->session.last_release != NULL) { /* a limit has kept it back */
+    while (core->session.last_release != NULL) { /* a limit has kept it back */
         lsc_call_fail(core, core->session.last_release, LOCKSTEP_UNKNOWN, "");
     }
 }

@@ -189,6 +189,24 @@ static void a_close_awaits_the_release_of_each_key(void **state)
     assert_int_equal(other_done.result, LOCKSTEP_OK);
 }
 
+static void releases_that_a_limit_keeps_back_end_with_the_session(void **state)
+{
+    (void)state;
+    static struct world_done closed;
+    (void)lsc_release(world.core, world.now, take(), &other_done, world_done);
+    lsc_core_await_release(world.core);
+    lsc_core_close(world.core, world.now, false, &closed, world_done);
+    for (unsigned i = 0; i + 1 < KEYS; i++) {
+        world_reply_status(&world, expect(PROTO_LOCK_RELEASE, i), PROTO_STATUS_OVERLOADED, 0);
+    }
+    world_reply_ok(&world, expect(PROTO_LOCK_RELEASE, KEYS - 1), world_cluster_ms(&world));
+    world_reply_ok(&world, world_expect(&world, PROTO_SESSION_CLOSE), world_cluster_ms(&world));
+    assert_int_equal(other_done.count, 1);
+    assert_int_equal(other_done.result, LOCKSTEP_UNKNOWN);
+    assert_int_equal(closed.count, 1);
+    assert_int_equal(closed.result, LOCKSTEP_OK);
+}
+
 static void it_has_no_value(void **state)
 {
     (void)state;
@@ -208,6 +226,7 @@ int main(void)
         RULE(each_key_of_a_remembered_grant_is_verified),
         RULE(an_extend_is_done_only_if_it_is_for_each_key),
         RULE(a_close_awaits_the_release_of_each_key),
+        RULE(releases_that_a_limit_keeps_back_end_with_the_session),
         RULE(it_has_no_value),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
