@@ -54,7 +54,9 @@ static void add_rules(struct line *line, const struct proto_access_apply *apply)
     add(line, LOGGER_FLAG("observe", apply->observe));
 }
 
-/* As also_1, also_2, ...: a key can contain any separator. */
+enum { FURTHER_KEYS_BYTES_MAX = 768 };
+
+/* As also_1, also_2, ...: a key can contain any separator. Long ones must leave room for the result. */
 static void add_further_keys(struct line *line, const struct proto_lock_acquire *acquire)
 {
     static const char *const names[PROTO_KEYS_MAX] = {
@@ -62,7 +64,13 @@ static void add_further_keys(struct line *line, const struct proto_lock_acquire 
         "also_8", "also_9", "also_10", "also_11", "also_12", "also_13", "also_14", "also_15"};
     struct proto_keys keys;
     proto_acquire_keys(acquire, &keys);
+    size_t bytes = 0;
     for (uint32_t i = 1; i < keys.count; i++) {
+        bytes += keys.list[i].size;
+        if (bytes > FURTHER_KEYS_BYTES_MAX) {
+            add(line, LOGGER_NUMBER("keys_omitted", keys.count - i));
+            return;
+        }
         add_bytes(line, names[i], keys.list[i]);
     }
 }

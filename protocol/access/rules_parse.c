@@ -311,6 +311,10 @@ static bool continues_list(const struct parser *parser, const char *line)
 static bool is_ambiguous(const struct parser *parser, const char *line)
 {
     size_t word = strcspn(line, ":");
+    const char *newer = setting_name(SETTING_QUOTAS + PROTO_QUOTA_BYTES);
+    if (continues_list(parser, line) && strlen(newer) == word && strncasecmp(line, newer, word) == 0) {
+        return line[word] == ':';
+    }
     if (!parser->rules->file.indented || line[word] != ':' || strchr(" \t", line[word + 1]) != NULL) {
         return false;
     }

@@ -39,6 +39,8 @@ static void a_line_that_could_be_a_setting_or_a_key_is_rejected(void **state)
     struct user *admin = *state;
     static const char stored[] = WEB "read = a\n  bytes-max:1\n  lock:*\n";
     EXPECT(admin, applying(admin->h, stored, false), INVALID);
+    EXPECT_DETAIL(admin, "line 4: this could be a setting or a key");
+    EXPECT(admin, applying(admin->h, WEB "read = a\n  b\n  lock:*\n", false), INVALID);
     EXPECT_DETAIL(admin, "line 5: this could be a setting or a key");
     char why[RULES_WHY_BYTES];
     struct rules *rules = rules_parse(proto_text(stored), why); /* 0.2 has accepted it */
