@@ -70,6 +70,21 @@ static void set_number(const char *name, size_t index, uint64_t number)
     set_text(name, index, text);
 }
 
+/* Further keys of an outer lock would pass for ours. */
+static void unset_outer_keys(void)
+{
+    static const char *const names[] = {"LOCKSTEP_KEY", "LOCKSTEP_TOKEN", "LOCKSTEP_FENCE"};
+    const char *text = getenv("LOCKSTEP_KEYS_COUNT");
+    size_t count = text == NULL ? 0 : strtoul(text, NULL, 10);
+    for (size_t number = 2; number <= count && number <= LOCKSTEP_KEYS_MAX; number++) {
+        for (size_t i = 0; i < sizeof names / sizeof names[0]; i++) {
+            char numbered[64];
+            (void)snprintf(numbered, sizeof numbered, "%s_%zu", names[i], number);
+            (void)unsetenv(numbered);
+        }
+    }
+}
+
 void environment_describe(const struct cli *cli, const struct lockstep_lock *lock)
 {
     size_t count = lockstep_lock_keys_count(lock);
@@ -77,6 +92,7 @@ void environment_describe(const struct cli *cli, const struct lockstep_lock *loc
     (void)setenv("LOCKSTEP_ENDPOINTS", cli->endpoints, 1);
     (void)(cli->identity[0] != '\0' ? setenv("LOCKSTEP_IDENTITY", cli->identity, 1)
                                     : unsetenv("LOCKSTEP_IDENTITY"));
+    unset_outer_keys();
     set_number("LOCKSTEP_KEYS_COUNT", 0, count);
     for (size_t i = 0; i < count; i++) {
         set_text("LOCKSTEP_KEY", i, lockstep_lock_key_at(lock, i));

@@ -179,7 +179,8 @@ static void lost_cb(struct lockstep_lock *lock, void *arg, enum lockstep_lost_re
         return; /* continue_cb was faster */
     }
     run->lost = true;
-    (void)cli_report(CLI_EXIT_LOST, "LOST", run->wanted.key, "%s%s%s; stopping the command",
+    (void)cli_report(CLI_EXIT_LOST, "LOST", run->wanted.key, "%s%s%s%s; stopping the command",
+                     run->wanted.also_count > 0 ? "this key or one of --also: " : "",
                      lockstep_lost_reason_text((int)reason), detail[0] != '\0' ? ": " : "", detail);
     if (!command_running(&run->child) && !run->clearing) {
         return; /* the end of the acquire is on its way */

@@ -3,7 +3,7 @@
  *  W1  On a terminal it does so after a second, and again whenever that changes.
  *  W2  A command that waits for the lock under which it runs never gets it. That is always told, once.
  *  W3  The acquire is not touched: the questions have a client of their own, with short timeouts and without a session.
- *  W4  Of several keys, it names the first one that is in the way. */
+ *  W4  Of several keys, it names the first one that is in the way. One that it runs under comes first. */
 #include "cli/lock/waiting.h"
 
 #include <inttypes.h>
@@ -25,7 +25,7 @@ static void describe_holder(const struct lockstep_lock_status *status, char *ret
         return;
     }
     if (status->holders_shown == 0) {
-        (void)snprintf(ret_text, size, "free");
+        (void)snprintf(ret_text, size, "free%s", status->waiters_count > 1 ? ", but an earlier request waits for several keys" : "");
         return;
     }
     const char *owner = status->holders[0].owner;
@@ -138,6 +138,16 @@ static void ask_for_key(struct waiting *waiting, size_t index)
     }
 }
 
+/* @return the index of the first key that this process runs under, or the count of the keys. */
+static size_t find_outer_key(const struct cli_wanted *wanted)
+{
+    size_t index = 0;
+    while (index <= wanted->also_count && !environment_has_lock(cli_wanted_key_at(wanted, index), 0)) {
+        index++;
+    }
+    return index;
+}
+
 static void ask_cb(uv_timer_t *timer)
 {
     struct waiting *waiting = timer->data;
@@ -152,16 +162,14 @@ static void ask_cb(uv_timer_t *timer)
     if (lockstep_async_create(timer->loop, &options, &waiting->asking) != LOCKSTEP_OK) {
         return; /* for example, no descriptor: the acquire continues without a message */
     }
-    ask_for_key(waiting, 0);
+    size_t outer = find_outer_key(waiting->wanted);
+    ask_for_key(waiting, outer <= waiting->wanted->also_count ? outer : 0);
 }
 
 void waiting_begin(struct waiting *ret_waiting, uv_loop_t *loop, const struct cli *cli, const struct cli_wanted *wanted,
                    struct lockstep_async *acquiring)
 {
-    bool is_nested = false;
-    for (size_t i = 0; i <= wanted->also_count; i++) {
-        is_nested = is_nested || environment_has_lock(cli_wanted_key_at(wanted, i), 0);
-    }
+    bool is_nested = find_outer_key(wanted) <= wanted->also_count;
     *ret_waiting = (struct waiting){.cli = cli, .wanted = wanted, .key = wanted->key, .acquiring = acquiring};
     ret_waiting->shows = isatty(STDERR_FILENO) == 1 && !cli->json;
     (void)uv_timer_init(loop, &ret_waiting->timer);

@@ -46,8 +46,13 @@ expect_code 0 "$lockstep" access apply - <<<"$rules"
 web() { "$lockstep" --identity "$tls/client-web" "$@"; }
 expect_code 0 web lock 'Nightly Build' --also '{tenant-7}:orders' -- true
 expect_code 116 web lock 'Nightly Build' --also '{tenant-8}:orders' -- true
+# shellcheck disable=SC2046 # several words
+expect_code 116 web lock denied $(printf -- '--also %0256d ' {1..15}) -- true
+wait_until 10 "the result beside long keys" has_logged 'keys_omitted=12 result=DENIED'
 expect_code 0 "$lockstep" access check - web lock '{tenant-7}:größe' <<<"$rules"
 expect_code 64 "$lockstep" access check - <<<"$rules"$'\n    lock:*'
+expect_code 64 "$lockstep" access check - <<<"${rules%locks-max*}    bytes-max:1MiB"
+says "a setting or a key"
 expect_code 0 "$lockstep" access check - <<<"${rules%bytes-max*}"
 says "no bytes-max"
 
@@ -87,7 +92,10 @@ handle=$("$lockstep" acquire b --ttl 1m) || fail "b is still held"
 expect_code 120 "$lockstep" lock a --also b --try -- true
 says "^lockstep: b: HELD.*held for"
 holders_are a 0 || fail "a refused request holds a key"
+expect_code 120 "$lockstep" lock a -- "$lockstep" lock b --also a --wait 3s -- true
+says 'a is held by the "lockstep lock" that started this command'
 expect_code 0 "$lockstep" release "$handle"
+expect_code 1 "$lockstep" lock a --also b -- "$lockstep" lock c -- printenv LOCKSTEP_FENCE_2
 for words in "--also a" "--also b --shared" "--also b --note n" "--also b --value v" \
     "$(printf -- '--also k%d ' {1..16})" "--min-hold 1s --shared" "--min-hold 25h" "--note $(printf %01025d 0)"; do
     # shellcheck disable=SC2086 # several words
