@@ -337,16 +337,17 @@ static void nobody_leads_before_its_first_entry_is_durable(void **state)
 {
     (void)state;
     struct cluster *cluster = cluster_create(cluster_options(1, seed));
-    simulated_disk_latency(cluster->nodes[0].disk, cluster->now_ms, 100, 100);
+    /* Longer than a single node waits for others before it forms a cluster. */
+    simulated_disk_latency(cluster->nodes[0].disk, cluster->now_ms, 1000, 1000);
     assert_true(cluster_start(cluster, 0));
     const struct replica *replica = cluster->nodes[0].replica;
     assert_int_equal(cluster_status(cluster, 0).last_index, 1);
-    for (unsigned i = 0; i < 1000 && cluster_status(cluster, 0).durable_index == 0; i++) {
+    for (unsigned i = 0; i < 10000 && cluster_status(cluster, 0).durable_index == 0; i++) {
         assert_int_equal(replica->phase, PHASE_FORMING);
         cluster_run(cluster, 1);
     }
     assert_true(cluster_status(cluster, 0).durable_index >= 1);
-    assert_true(cluster_run_until(cluster, cluster_has_leader, 5000));
+    assert_true(cluster_run_until(cluster, cluster_has_leader, 50000));
     cluster_free(cluster);
 }
 
